@@ -4,7 +4,7 @@
 //! sealed. `earning` measures the extra cost when both accounts earn interest.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::{IdScheme, Random, account, account_id, transfers};
+use fen_benches::{IdScheme, WorkloadRng, account_id, build_account, random_transfers};
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::{
@@ -16,7 +16,7 @@ use fen_terms::Day;
 fn book_of(accounts: u64) -> (Book, u64) {
     let mut book = Book::new();
     let mut clock = 1_000_000_000u64;
-    let all: Vec<Account> = (0..accounts).map(account).collect();
+    let all: Vec<Account> = (0..accounts).map(build_account).collect();
     for batch in all.chunks(EVENTS_MAX) {
         clock += batch.len() as u64;
         book.apply(&Command::CreateAccounts(batch), Timestamp::new(clock), &Prefetch::nothing());
@@ -30,14 +30,14 @@ fn apply(criterion: &mut Criterion) {
     for accounts in [10_000u64, 1_000_000, 10_000_000] {
         for ids in [IdScheme::Time, IdScheme::Random] {
             let (mut book, mut clock) = book_of(accounts);
-            let mut random = Random::new(7);
+            let mut random = WorkloadRng::new(7);
             let mut next_id = 1u128;
             let name = BenchmarkId::new(format!("{ids:?}-ids"), accounts);
             group.bench_function(name, |bencher| {
                 bencher.iter_batched(
                     || {
                         next_id += EVENTS_MAX as u128;
-                        transfers(&mut random, next_id, EVENTS_MAX, accounts, ids)
+                        random_transfers(&mut random, next_id, EVENTS_MAX, accounts, ids)
                     },
                     |batch| clock = post(&mut book, &batch, clock),
                     criterion::BatchSize::LargeInput,
@@ -52,7 +52,7 @@ fn apply(criterion: &mut Criterion) {
 fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
     let product = DepositProduct {
         id: 201,
-        ledger: account(0).ledger,
+        ledger: build_account(0).ledger,
         terms: DepositTerms::simple(AnnualRate::parse("3.65").expect("a rate")),
         charges: Charges::default(),
         dormant_after: 0,
@@ -85,13 +85,13 @@ fn earning(criterion: &mut Criterion) {
             let (mut book, mut clock) = book_of(accounts);
             book.behave(Behaviour::NEWEST);
             clock = open_deposits(&mut book, clock, if earns { accounts } else { 1 });
-            let (mut random, mut next_id) = (Random::new(7), 1u128);
+            let (mut random, mut next_id) = (WorkloadRng::new(7), 1u128);
             let name = BenchmarkId::new(if earns { "both earn" } else { "plain" }, accounts);
             group.bench_function(name, |bencher| {
                 bencher.iter_batched(
                     || {
                         next_id += EVENTS_MAX as u128;
-                        transfers(&mut random, next_id, EVENTS_MAX, accounts, IdScheme::Time)
+                        random_transfers(&mut random, next_id, EVENTS_MAX, accounts, IdScheme::Time)
                     },
                     |batch| clock = post(&mut book, &batch, clock),
                     criterion::BatchSize::LargeInput,

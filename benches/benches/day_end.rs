@@ -7,15 +7,15 @@
 //! measured time.
 
 use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
-use fen_benches::loans::{Bank, date};
-use fen_loadgen::measure::resident;
+use fen_benches::loans::{LendingBank, date_after_march_1};
+use fen_loadgen::measure::read_resident_memory;
 use std::time::{Duration, Instant};
 
 /// The days of April, as offsets from 1 March.
 const APRIL: std::ops::RangeInclusive<u64> = 31..=60;
 
-fn bank_with_loans(loans: u64) -> Bank {
-    let mut bank = Bank::new(true);
+fn bank_with_loans(loans: u64) -> LendingBank {
+    let mut bank = LendingBank::new(true);
     bank.lend_in_march(loans);
     bank
 }
@@ -23,15 +23,18 @@ fn bank_with_loans(loans: u64) -> Bank {
 fn day_end(criterion: &mut Criterion) {
     let configured = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
     let loans: u64 = configured.unwrap_or(1_000_000);
-    let before = resident().current;
+    let before = read_resident_memory().current;
     let (mut bank, mut next) = (bank_with_loans(loans), *APRIL.start());
-    println!("{loans} borrowers with loans, {} bytes each", (resident().current - before) / loans);
+    println!(
+        "{loans} borrowers with loans, {} bytes each",
+        (read_resident_memory().current - before) / loans
+    );
     let mut close_one_day = || {
         if !APRIL.contains(&next) {
             (bank, next) = (bank_with_loans(loans), *APRIL.start());
         }
         let start = Instant::now();
-        bank.close(date(next));
+        bank.close(date_after_march_1(next));
         next += 1;
         start.elapsed()
     };

@@ -5,30 +5,30 @@
 //! has a million loans.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::loans::{Bank, ORDERS, date};
+use fen_benches::loans::{LendingBank, OPERATIONS_PER_COMMAND, date_after_march_1};
 use std::time::{Duration, Instant};
 
 const LOANS: u64 = 1_000_000;
 
 fn disburse(criterion: &mut Criterion) {
-    let mut bank = Bank::new(false);
+    let mut bank = LendingBank::new(false);
     let mut next = 0;
     let mut disburse_batch = |is_timed: bool| {
-        let numbers = next..next + ORDERS;
+        let numbers = next..next + OPERATIONS_PER_COMMAND;
         next = numbers.end;
         if is_timed {
-            bank.open(numbers.clone());
+            bank.open_borrower_accounts(numbers.clone());
         }
-        let body = bank.disbursement(numbers, date(0));
+        let body = bank.encode_disbursements(numbers, date_after_march_1(0));
         let start = Instant::now();
         bank.execute_all(&body);
         start.elapsed()
     };
-    for _ in 0..LOANS / ORDERS {
+    for _ in 0..LOANS / OPERATIONS_PER_COMMAND {
         disburse_batch(true);
     }
     let mut group = criterion.benchmark_group("disburse");
-    group.throughput(Throughput::Elements(ORDERS)).sample_size(20);
+    group.throughput(Throughput::Elements(OPERATIONS_PER_COMMAND)).sample_size(20);
     group.bench_function(format!("beside-{LOANS}"), |bencher| {
         bencher.iter_custom(|rounds| (0..rounds).map(|_| disburse_batch(true)).sum::<Duration>());
     });

@@ -7,7 +7,7 @@
 use bytes::Bytes;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_api::{records, replies, wire};
-use fen_benches::{IdScheme, Random, transfers};
+use fen_benches::{IdScheme, WorkloadRng, random_transfers};
 use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Timestamp, Transfer};
 use prost::Message;
 
@@ -36,7 +36,7 @@ fn read_packed(request: Bytes) -> Vec<Transfer> {
 fn gateway_codec(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("gateway_codec");
     for count in [1, EVENTS_MAX] {
-        let batch = transfers(&mut Random::new(7), 1, count, 10_000, IdScheme::Time);
+        let batch = random_transfers(&mut WorkloadRng::new(7), 1, count, 10_000, IdScheme::Time);
         group.throughput(Throughput::Elements(count as u64));
         group.bench_function(BenchmarkId::new("packed, written", count), |bencher| {
             bencher.iter(|| packed(&batch));

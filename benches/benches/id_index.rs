@@ -5,7 +5,7 @@
 //! Time-ordered ids are greater than all existing ones, while random ids must be looked up.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::{IdScheme, Random, transfers};
+use fen_benches::{IdScheme, WorkloadRng, random_transfers};
 use fen_book::{EVENTS_MAX, RecordNumber, TransferId};
 
 const CHUNKS: usize = 40;
@@ -16,16 +16,16 @@ fn id_index(criterion: &mut Criterion) {
     group.sample_size(30);
     for ids in [IdScheme::Time, IdScheme::Random] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-        let journal = fen_benches::journal(dir.path(), CHUNKS, ACCOUNTS, ids);
+        let journal = fen_benches::create_sample_journal(dir.path(), CHUNKS, ACCOUNTS, ids);
         let first = 1u128 << 40;
-        let batch = transfers(&mut Random::new(99), first, EVENTS_MAX, ACCOUNTS, ids);
+        let batch = random_transfers(&mut WorkloadRng::new(99), first, EVENTS_MAX, ACCOUNTS, ids);
         let absent: Vec<TransferId> = batch.iter().map(|transfer| transfer.id).collect();
         group.throughput(Throughput::Elements(EVENTS_MAX as u64));
         group.bench_function(format!("a batch of absent {}-ids", ids.name()), |bencher| {
             bencher.iter(|| journal.find_transfers(&absent).expect("the lookup succeeds"));
         });
         let present: Vec<TransferId> = (0..64u64)
-            .map(|number| journal.record(RecordNumber::new(number * 40_000)).expect("a record").id)
+            .map(|number| journal.read_record(RecordNumber::new(number * 40_000)).expect("a record").id)
             .collect();
         group.throughput(Throughput::Elements(present.len() as u64));
         group.bench_function(format!("64 present {}-ids", ids.name()), |bencher| {

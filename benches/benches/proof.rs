@@ -46,7 +46,7 @@ fn proof(criterion: &mut Criterion) {
         bencher.iter(|| PerfectTree::new(leaves()).root());
     });
     let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-    let journal = fen_benches::journal(dir.path(), 4, 10_000, IdScheme::Time);
+    let journal = fen_benches::create_sample_journal(dir.path(), 4, 10_000, IdScheme::Time);
     group.bench_function("records of a segment, read, checked and hashed", |bencher| {
         bencher.iter(|| journal.record_tree(1).expect("the segment is intact").root());
     });
@@ -56,7 +56,7 @@ fn proof(criterion: &mut Criterion) {
     let head =
         TreeHead { size, root: root(&mut SealedSegments(&journal), size).expect("the segments are intact") };
     let (index, leaf) =
-        (70_000, TreeHash::leaf(journal.record(RecordNumber::new(70_000)).expect("sealed").as_bytes()));
+        (70_000, TreeHash::leaf(journal.read_record(RecordNumber::new(70_000)).expect("sealed").as_bytes()));
     group.bench_function("root of 4 segments whose roots are kept", |bencher| {
         bencher.iter(|| root(&mut SealedSegments(&journal), size).expect("the segments are intact"));
     });

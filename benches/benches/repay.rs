@@ -5,22 +5,22 @@
 //! the first due date.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_benches::loans::{Bank, ORDERS, date};
+use fen_benches::loans::{LendingBank, OPERATIONS_PER_COMMAND, date_after_march_1};
 use std::time::{Duration, Instant};
 
-const LOANS: u64 = 976 * ORDERS;
+const LOANS: u64 = 976 * OPERATIONS_PER_COMMAND;
 
 /// Number of passes over all loans, after which the shortest are nearly repaid.
 const PASSES: u64 = 4;
 
-fn bank() -> Bank {
-    let mut bank = Bank::new(false);
-    bank.open(0..LOANS);
-    for first in (0..LOANS / ORDERS).map(|command| command * ORDERS) {
-        let body = bank.disbursement(first..first + ORDERS, date(0));
+fn bank() -> LendingBank {
+    let mut bank = LendingBank::new(false);
+    bank.open_borrower_accounts(0..LOANS);
+    for first in (0..LOANS / OPERATIONS_PER_COMMAND).map(|command| command * OPERATIONS_PER_COMMAND) {
+        let body = bank.encode_disbursements(first..first + OPERATIONS_PER_COMMAND, date_after_march_1(0));
         bank.execute_all(&body);
     }
-    bank.close(date(30));
+    bank.close(date_after_march_1(30));
     bank
 }
 
@@ -31,14 +31,14 @@ fn repay(criterion: &mut Criterion) {
             (lender, sent) = (bank(), 0);
         }
         let first = sent % LOANS;
-        sent += ORDERS;
-        let body = lender.repayment(first..first + ORDERS, date(31));
+        sent += OPERATIONS_PER_COMMAND;
+        let body = lender.encode_repayments(first..first + OPERATIONS_PER_COMMAND, date_after_march_1(31));
         let started = Instant::now();
         lender.execute_all(&body);
         started.elapsed()
     };
     let mut group = criterion.benchmark_group("repay");
-    group.throughput(Throughput::Elements(ORDERS)).sample_size(20);
+    group.throughput(Throughput::Elements(OPERATIONS_PER_COMMAND)).sample_size(20);
     group.bench_function(format!("over-{LOANS}"), |bencher| {
         bencher.iter_custom(|rounds| (0..rounds).map(|_| run_command()).sum::<Duration>());
     });

@@ -14,13 +14,13 @@ fn statement(criterion: &mut Criterion) {
     group.sample_size(20);
     for accounts in [10_000u64, 100_000] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-        let journal = fen_benches::journal(dir.path(), CHUNKS, accounts, IdScheme::Time);
+        let journal = fen_benches::create_sample_journal(dir.path(), CHUNKS, accounts, IdScheme::Time);
         // In both workloads the account almost certainly has entries in the newest chunk. The walk starts in
         // the newest chunk that has one.
         let slot = AccountSlot::new(5);
-        let newest = (0..journal.chunks()).rev().find(|number| {
+        let newest = (0..journal.sealed_chunk_count()).rev().find(|number| {
             let segment = journal.segment(*number).expect("a segment");
-            segment.opening_of(slot).expect("readable").is_some()
+            segment.find_account(slot).expect("readable").is_some()
         });
         for limit in [10u32, 100] {
             let filter = AccountFilter {

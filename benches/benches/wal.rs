@@ -7,7 +7,7 @@
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_book::Timestamp;
 use fen_store::disk::{Disk, RealDisk};
-use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalOptions};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -18,14 +18,20 @@ fn commit(wal: &mut Wal, index: &mut u64, body: &[u8], entries: u64) {
     for _ in 0..entries {
         *index += 1;
         let timestamp = Timestamp::new(*index);
-        let entry =
-            Entry { group: GroupId::new(0), index: LogIndex::new(*index), term: 0, kind: 1, timestamp, body };
+        let entry = WalEntry {
+            group: GroupId::new(0),
+            index: LogIndex::new(*index),
+            term: 0,
+            kind: 1,
+            timestamp,
+            body,
+        };
         wal.append(&entry).expect("appended");
     }
     wal.commit().expect("durable");
-    let release_before = wal.segment().get().saturating_sub(RETAINED_SEGMENTS);
+    let release_before = wal.current_segment().get().saturating_sub(RETAINED_SEGMENTS);
     if release_before > 1 {
-        wal.release(SegmentNumber::new(release_before)).expect("released");
+        wal.release_segments(SegmentNumber::new(release_before)).expect("released");
     }
 }
 

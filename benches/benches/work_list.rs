@@ -6,7 +6,7 @@
 //!   comparison. Each cycles through 102,400 customers.
 
 use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
-use fen_benches::loans::{Bank, ORDERS, date};
+use fen_benches::loans::{LendingBank, OPERATIONS_PER_COMMAND, date_after_march_1};
 use fen_book::collections::{LoanFilter, OverdueLoanSelection, WorkListSortOrder};
 use fen_book::{Behaviour, BusinessDate};
 use std::ops::Range;
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const PAGE_LOANS: usize = 50;
 
 /// The number of customers who receive sales or repay. The bank has as many others.
-const CUSTOMERS: u64 = 100 * ORDERS;
+const CUSTOMERS: u64 = 100 * OPERATIONS_PER_COMMAND;
 
 /// The number of passes over the customers before the bank is replaced, so that no loan is fully repaid.
 const PASSES: u64 = 4;
@@ -23,12 +23,12 @@ const PASSES: u64 = 4;
 fn work_list(criterion: &mut Criterion) {
     let configured = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
     let loans: u64 = configured.unwrap_or(1_000_000);
-    let mut bank = Bank::without_penalties();
+    let mut bank = LendingBank::without_penalties();
     bank.book.behave(Behaviour::NEWEST);
     bank.lend_in_march(loans);
-    bank.close(date(59));
+    bank.close(date_after_march_1(59));
     let start = Instant::now();
-    bank.close(date(60));
+    bank.close(date_after_march_1(60));
     println!("closing 30 April, with its month-end, took {:?}", start.elapsed());
 
     let (view, all) = (bank.book.collections(), LoanFilter::default());
@@ -51,39 +51,39 @@ fn work_list(criterion: &mut Criterion) {
 }
 
 /// Creates a bank, has `lend` disburse its loans on 1 March, and closes the days up to the first due date.
-fn bank_with(lend: fn(&mut Bank)) -> Bank {
-    let mut bank = Bank::new(false);
+fn bank_with(lend: fn(&mut LendingBank)) -> LendingBank {
+    let mut bank = LendingBank::new(false);
     bank.book.behave(Behaviour::NEWEST);
-    bank.open(0..2 * CUSTOMERS);
-    bank.close(BusinessDate::new(date(0).get() - 1));
+    bank.open_borrower_accounts(0..2 * CUSTOMERS);
+    bank.close(BusinessDate::new(date_after_march_1(0).get() - 1));
     lend(&mut bank);
-    bank.close(date(30));
+    bank.close(date_after_march_1(30));
     bank
 }
 
-fn lend_by_instalments(bank: &mut Bank) {
-    for first in (0..CUSTOMERS / ORDERS).map(|command| command * ORDERS) {
-        let body = bank.disbursement(first..first + ORDERS, date(0));
+fn lend_by_instalments(bank: &mut LendingBank) {
+    for first in (0..CUSTOMERS / OPERATIONS_PER_COMMAND).map(|command| command * OPERATIONS_PER_COMMAND) {
+        let body = bank.encode_disbursements(first..first + OPERATIONS_PER_COMMAND, date_after_march_1(0));
         bank.execute_all(&body);
     }
 }
 
-fn time_sales(bank: &mut Bank, customers: Range<u64>) -> Duration {
-    let sales = bank.sales(customers);
+fn time_sales(bank: &mut LendingBank, customers: Range<u64>) -> Duration {
+    let sales = bank.build_sale_transfers(customers);
     let started = Instant::now();
     bank.post_all(&sales);
     started.elapsed()
 }
 
-fn time_repayments(bank: &mut Bank, customers: Range<u64>) -> Duration {
-    let body = bank.repayment(customers, date(31));
+fn time_repayments(bank: &mut LendingBank, customers: Range<u64>) -> Duration {
+    let body = bank.encode_repayments(customers, date_after_march_1(31));
     let started = Instant::now();
     bank.execute_all(&body);
     started.elapsed()
 }
 
 /// A name, the bank's loans, and a function that times one command.
-type Workload = (&'static str, fn(&mut Bank), fn(&mut Bank, Range<u64>) -> Duration);
+type Workload = (&'static str, fn(&mut LendingBank), fn(&mut LendingBank, Range<u64>) -> Duration);
 
 fn takings(criterion: &mut Criterion) {
     let workloads: [Workload; 4] = [
@@ -97,7 +97,10 @@ fn takings(criterion: &mut Criterion) {
         ("ordinary repayment", lend_by_instalments, time_repayments),
     ];
     let mut group = criterion.benchmark_group("takings");
-    group.throughput(Throughput::Elements(ORDERS)).sampling_mode(SamplingMode::Flat).sample_size(20);
+    group
+        .throughput(Throughput::Elements(OPERATIONS_PER_COMMAND))
+        .sampling_mode(SamplingMode::Flat)
+        .sample_size(20);
     // Criterion counts only the timed part, and replacing the bank takes far longer.
     group.warm_up_time(Duration::from_millis(100)).measurement_time(Duration::from_millis(400));
     for (name, lend, time) in workloads {
@@ -107,8 +110,8 @@ fn takings(criterion: &mut Criterion) {
                 bank = None;
             }
             let first = sent % CUSTOMERS;
-            sent += ORDERS;
-            time(bank.get_or_insert_with(|| bank_with(lend)), first..first + ORDERS)
+            sent += OPERATIONS_PER_COMMAND;
+            time(bank.get_or_insert_with(|| bank_with(lend)), first..first + OPERATIONS_PER_COMMAND)
         };
         group.bench_function(name, |bencher| {
             bencher.iter_custom(|rounds| (0..rounds).map(|_| run_command()).sum::<Duration>());

@@ -12,11 +12,11 @@ use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-pub use fen_loadgen::workload::{IdScheme, Random, account, account_id};
+pub use fen_loadgen::workload::{IdScheme, WorkloadRng, account_id, build_account};
 
 /// Generates `count` transfers of 1 to 10,000 minor units between uniformly chosen accounts.
-pub fn transfers(
-    random: &mut Random,
+pub fn random_transfers(
+    random: &mut WorkloadRng,
     first_id: u128,
     count: usize,
     accounts: u64,
@@ -29,7 +29,7 @@ pub fn transfers(
                 IdScheme::Time => first_id + n,
                 IdScheme::Random => (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64()),
             };
-            generated.transfer(TransferId::new(id), TransferId::ZERO)
+            generated.to_transfer(TransferId::new(id), TransferId::ZERO)
         })
         .collect()
 }
@@ -52,13 +52,13 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
     };
     let numbers: Vec<u64> = (0..accounts).collect();
     for batch in numbers.chunks(EVENTS_MAX) {
-        let batch: Vec<Account> = batch.iter().map(|number| account(*number)).collect();
+        let batch: Vec<Account> = batch.iter().map(|number| build_account(*number)).collect();
         post(&mut book, &Command::CreateAccounts(&batch));
     }
-    let mut random = Random::new(7);
+    let mut random = WorkloadRng::new(7);
     let (mut chunks, mut next_id) = (Vec::new(), 1u128);
     while chunks.len() < count {
-        let batch = transfers(&mut random, next_id, EVENTS_MAX, accounts, ids);
+        let batch = random_transfers(&mut random, next_id, EVENTS_MAX, accounts, ids);
         next_id += EVENTS_MAX as u128;
         post(&mut book, &Command::CreateTransfers(&batch));
         let full: Vec<Arc<Chunk>> = book.tail().full_chunks().map(Arc::clone).collect();
@@ -72,7 +72,7 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
 }
 
 /// Creates a journal of the first `count` chunks on disk under `directory`.
-pub fn journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> Journal {
+pub fn create_sample_journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> Journal {
     let disk = Arc::new(RealDisk::open(directory).expect("the directory is not locked"));
     let journal = Journal::open(disk, Path::new("journal")).expect("failed to create the journal");
     for full in full_chunks(count, accounts, ids) {

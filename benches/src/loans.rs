@@ -21,18 +21,18 @@ use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rou
 use std::ops::Range;
 
 /// Number of loan operations per command: the maximum allowed.
-pub const ORDERS: u64 = 1_024;
+pub const OPERATIONS_PER_COMMAND: u64 = 1_024;
 
 /// One in this many borrowers has spent the loan by the time it falls due.
 const DEFAULTER_ONE_IN: u64 = 100;
 
-const YUAN: LedgerCode = LedgerCode::new(156);
-const DEPOSIT: Code = Code::new(2);
-const SHOP: AccountId = AccountId::new(1);
-const PRODUCT: u128 = 101;
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
+const DEPOSIT_ACCOUNT_CODE: Code = Code::new(2);
+const SHOP_ACCOUNT_ID: AccountId = AccountId::new(1);
+const PRODUCT_ID: u128 = 101;
 
 /// The lending bank. See the module documentation.
-pub struct Bank {
+pub struct LendingBank {
     /// The bank's book.
     pub book: Book,
     clock: u64,
@@ -40,7 +40,7 @@ pub struct Bank {
 }
 
 /// Returns the date that is a given number of days after 1 March 2026.
-pub fn date(days_after_march_1: u64) -> BusinessDate {
+pub fn date_after_march_1(days_after_march_1: u64) -> BusinessDate {
     let first = Day::from_ymd(2026, 3, 1).expect("1 March 2026 is a valid date");
     let day = first
         .plus_days(i64::try_from(days_after_march_1).expect("the day offset fits in i64"))
@@ -48,7 +48,7 @@ pub fn date(days_after_march_1: u64) -> BusinessDate {
     BusinessDate::new(day.number())
 }
 
-fn customer(number: u64) -> u128 {
+fn customer_base_id(number: u64) -> u128 {
     u128::from((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 1) << 64
 }
 
@@ -56,15 +56,15 @@ fn pseudo_random(number: u64, bound: u64) -> u64 {
     (number + 1).wrapping_mul(0xd1b5_4a32_d192_ed03).rotate_left(29) % bound
 }
 
-fn principal(number: u64) -> u64 {
+fn sample_principal(number: u64) -> u64 {
     100_000 + pseudo_random(number, 2_900_001)
 }
 
-fn periods(number: u64) -> u16 {
+fn sample_period_count(number: u64) -> u16 {
     [5, 10, 20][usize::try_from(pseudo_random(number ^ 0xff, 3)).expect("the index is below three")]
 }
 
-impl Bank {
+impl LendingBank {
     /// Creates a bank with one product, whose instalments are either collected at day-end or repaid by the
     /// borrowers.
     pub fn new(auto_debit: bool) -> Self {
@@ -79,7 +79,12 @@ impl Bank {
 
     fn with_product(auto_debit: bool, penalty_multiple: Option<Percent>) -> Self {
         let mut bank = Self { book: Book::new(), clock: 1_000_000_000, last_id: 0 };
-        let shop = Account { id: SHOP, ledger: YUAN, code: DEPOSIT, ..Account::default() };
+        let shop = Account {
+            id: SHOP_ACCOUNT_ID,
+            ledger: CNY_LEDGER,
+            code: DEPOSIT_ACCOUNT_CODE,
+            ..Account::default()
+        };
         bank.apply(&Command::CreateAccounts(&[shop]));
         let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
@@ -88,14 +93,15 @@ impl Bank {
             ..SpecifiedTerms::default()
         };
         let product = Product {
-            id: PRODUCT,
-            ledger: YUAN,
+            id: PRODUCT_ID,
+            ledger: CNY_LEDGER,
             terms,
             penalty_multiple,
             collects: auto_debit,
             ..Product::default()
         };
-        let LoanReply::Product(outcome) = bank.loans(&LoanCommand::PutProduct(Box::new(product)).encode())
+        let LoanReply::Product(outcome) =
+            bank.execute_loan_command(&LoanCommand::PutProduct(Box::new(product)).encode())
         else {
             panic!("expected a Product reply")
         };
@@ -114,14 +120,16 @@ impl Bank {
     }
 
     /// Executes a loan command.
-    pub fn loans(&mut self, body: &[u8]) -> LoanReply {
+    pub fn execute_loan_command(&mut self, body: &[u8]) -> LoanReply {
         let Reply::Loans(reply) = self.apply(&Command::Loans(body)) else { panic!("expected a Loans reply") };
         reply
     }
 
     /// Executes loan operations, all of which must succeed.
     pub fn execute_all(&mut self, body: &[u8]) {
-        let LoanReply::Orders(outcomes) = self.loans(body) else { panic!("expected an Orders reply") };
+        let LoanReply::Orders(outcomes) = self.execute_loan_command(body) else {
+            panic!("expected an Orders reply")
+        };
         assert!(
             outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created),
             "all loan operations must succeed"
@@ -129,11 +137,11 @@ impl Bank {
     }
 
     /// Opens the borrowers' accounts.
-    pub fn open(&mut self, numbers: Range<u64>) {
+    pub fn open_borrower_accounts(&mut self, numbers: Range<u64>) {
         let account = |number| Account {
-            id: AccountId::new(customer(number) | 1),
-            ledger: YUAN,
-            code: DEPOSIT,
+            id: AccountId::new(customer_base_id(number) | 1),
+            ledger: CNY_LEDGER,
+            code: DEPOSIT_ACCOUNT_CODE,
             flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
             ..Account::default()
         };
@@ -144,7 +152,7 @@ impl Bank {
     }
 
     /// Encodes a command with one operation for each borrower.
-    fn command(
+    fn encode_loan_command(
         &mut self,
         numbers: impl Iterator<Item = u64>,
         effective_date: BusinessDate,
@@ -152,27 +160,27 @@ impl Bank {
     ) -> Vec<u8> {
         let last_id = numbers.map(|number| {
             self.last_id += 1;
-            let (id, loan_id) = (self.last_id, customer(number) | 2);
+            let (id, loan_id) = (self.last_id, customer_base_id(number) | 2);
             LoanOrder { id, loan_id, effective_on: effective_date, act: action(number) }
         });
         LoanCommand::Orders(last_id.collect()).encode()
     }
 
     /// Encodes a command that disburses the borrowers' loans.
-    pub fn disbursement(
+    pub fn encode_disbursements(
         &mut self,
         numbers: impl Iterator<Item = u64>,
         effective_date: BusinessDate,
     ) -> Vec<u8> {
-        self.command(numbers, effective_date, |number| {
+        self.encode_loan_command(numbers, effective_date, |number| {
             let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100)
                 .expect("the rate is a valid percentage");
             LoanAction::Disburse(Box::new(Opening {
-                product_id: PRODUCT,
-                account_id: AccountId::new(customer(number) | 1),
-                amount: Amount::new(u128::from(principal(number))),
+                product_id: PRODUCT_ID,
+                account_id: AccountId::new(customer_base_id(number) | 1),
+                amount: Amount::new(u128::from(sample_principal(number))),
                 terms: SpecifiedTerms {
-                    periods: Some(periods(number)),
+                    periods: Some(sample_period_count(number)),
                     rate: Some(Rate::daily(rate)),
                     ..SpecifiedTerms::default()
                 },
@@ -182,26 +190,32 @@ impl Bank {
     }
 
     /// Encodes a command that repays part of the principal and some interest.
-    pub fn repayment(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
-        self.command(numbers, effective_date, |number| LoanAction::Repay {
+    pub fn encode_repayments(
+        &mut self,
+        numbers: impl Iterator<Item = u64>,
+        effective_date: BusinessDate,
+    ) -> Vec<u8> {
+        self.encode_loan_command(numbers, effective_date, |number| LoanAction::Repay {
             account_id: AccountId::ZERO,
-            amount: Amount::new(u128::from(principal(number) / u64::from(periods(number)))),
+            amount: Amount::new(u128::from(
+                sample_principal(number) / u64::from(sample_period_count(number)),
+            )),
             in_advance: None,
         })
     }
 
     /// Makes the defaulting borrowers spend their entire loans.
-    pub fn spend(&mut self, numbers: impl Iterator<Item = u64>) {
+    pub fn spend_defaulters_loans(&mut self, numbers: impl Iterator<Item = u64>) {
         let mut spent = Vec::new();
         for number in numbers.filter(|number| number % DEFAULTER_ONE_IN == 7) {
             self.last_id += 1;
             spent.push(Transfer {
                 id: TransferId::new(self.last_id),
-                debit_account_id: AccountId::new(customer(number) | 1),
-                credit_account_id: SHOP,
-                amount: Amount::new(u128::from(principal(number))),
-                ledger: YUAN,
-                code: DEPOSIT,
+                debit_account_id: AccountId::new(customer_base_id(number) | 1),
+                credit_account_id: SHOP_ACCOUNT_ID,
+                amount: Amount::new(u128::from(sample_principal(number))),
+                ledger: CNY_LEDGER,
+                code: DEPOSIT_ACCOUNT_CODE,
                 ..Transfer::default()
             });
         }
@@ -219,16 +233,16 @@ impl Bank {
     }
 
     /// Returns a sale of 5.00 to 25.00 for each customer.
-    pub fn sales(&mut self, numbers: impl Iterator<Item = u64>) -> Vec<Transfer> {
+    pub fn build_sale_transfers(&mut self, numbers: impl Iterator<Item = u64>) -> Vec<Transfer> {
         let sales = numbers.map(|number| {
             self.last_id += 1;
             Transfer {
                 id: TransferId::new(self.last_id),
-                debit_account_id: SHOP,
-                credit_account_id: AccountId::new(customer(number) | 1),
+                debit_account_id: SHOP_ACCOUNT_ID,
+                credit_account_id: AccountId::new(customer_base_id(number) | 1),
                 amount: Amount::new(500 + self.last_id % 2_001),
-                ledger: YUAN,
-                code: DEPOSIT,
+                ledger: CNY_LEDGER,
+                code: DEPOSIT_ACCOUNT_CODE,
                 ..Transfer::default()
             }
         });
@@ -249,10 +263,13 @@ impl Bank {
             sale_code: 0,
         };
         for number in numbers {
-            let action =
-                MicrofinanceAction::Disburse { loan_id: customer(number) | 3, product_id: PRODUCT, terms };
+            let action = MicrofinanceAction::Disburse {
+                loan_id: customer_base_id(number) | 3,
+                product_id: PRODUCT_ID,
+                terms,
+            };
             let order = AgreementOrder {
-                account_id: AccountId::new(customer(number) | 1),
+                account_id: AccountId::new(customer_base_id(number) | 1),
                 effective_on: BusinessDate::default(),
                 act: AgreementAction::Microfinance(action),
             };
@@ -269,7 +286,8 @@ impl Bank {
         let body = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let mut loans = 0;
         loop {
-            let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans: touched, .. }) = self.loans(&body)
+            let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans: touched, .. }) =
+                self.execute_loan_command(&body)
             else {
                 panic!("expected a DayEnd reply")
             };
@@ -284,20 +302,20 @@ impl Bank {
     /// Lends to `borrowers` borrowers, spread evenly over thirty days, and lets the defaulters spend the
     /// money. The business date is then 1 April, and a thirtieth of the loans falls due on each day of April.
     pub fn lend_in_march(&mut self, borrowers: u64) {
-        self.open(0..borrowers);
+        self.open_borrower_accounts(0..borrowers);
         for day in 0..30 {
             if day > 0 {
-                self.close(date(day - 1));
+                self.close(date_after_march_1(day - 1));
             }
             let mut numbers = (day..borrowers).step_by(30).peekable();
-            let batch_size = usize::try_from(ORDERS).expect("the command size fits in usize");
+            let batch_size = usize::try_from(OPERATIONS_PER_COMMAND).expect("the command size fits in usize");
             while numbers.peek().is_some() {
                 let batch: Vec<u64> = numbers.by_ref().take(batch_size).collect();
-                let body = self.disbursement(batch.iter().copied(), date(day));
+                let body = self.encode_disbursements(batch.iter().copied(), date_after_march_1(day));
                 self.execute_all(&body);
-                self.spend(batch.into_iter());
+                self.spend_defaulters_loans(batch.into_iter());
             }
         }
-        self.close(date(30));
+        self.close(date_after_march_1(30));
     }
 }

@@ -103,7 +103,8 @@ impl CaDirectory {
                 config.node
             )));
         };
-        let (certificate_pem, key_pem) = self.authority.issue_for(&node_certificate_names(config), days)?;
+        let (certificate_pem, key_pem) =
+            self.authority.issue_for_days(&node_certificate_names(config), days)?;
         write_private(key, &key_pem).map_err(file_error(key))?;
         write_private(certificate, &certificate_pem).map_err(file_error(certificate))?;
         self.write_trust_anchor(authority)?;
@@ -128,7 +129,7 @@ impl CaDirectory {
         fs::create_dir_all(dir).map_err(file_error(dir))?;
         let node_names = [node_name(NodeId(node)), NODES_NAME.to_owned()];
         let names: Vec<String> = node_names.into_iter().chain(hosts.iter().cloned()).collect();
-        let (text, key) = self.authority.issue_for(&names, days)?;
+        let (text, key) = self.authority.issue_for_days(&names, days)?;
         let certificate = dir.join(format!("node-{node}.pem"));
         for (path, text) in [(certificate.with_extension("key"), &key), (certificate.clone(), &text)] {
             write_private(&path, text).map_err(file_error(&path))?;
@@ -150,7 +151,7 @@ impl CaDirectory {
         }
         fs::create_dir_all(dir).map_err(file_error(dir))?;
         // Client names have their own suffix, so that a client cannot be mistaken for a node.
-        let (text, key) = self.authority.issue_for(&[format!("{name}.client.fen")], days)?;
+        let (text, key) = self.authority.issue_for_days(&[format!("{name}.client.fen")], days)?;
         for (name, text) in [("client.key", &key), ("client.pem", &text)] {
             let path = dir.join(name);
             write_private(&path, text).map_err(file_error(&path))?;
@@ -213,7 +214,8 @@ impl CaDirectory {
         certificate: &Path,
     ) -> Result<PathBuf, CertificateError> {
         let text = fs::read_to_string(certificate).map_err(file_error(certificate))?;
-        let crl = self.authority.revoke(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
+        let crl =
+            self.authority.issue_crl_revoking(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
         let path = self.dir.join("revoked.pem");
         write_private(&path, &crl).map_err(file_error(&path))?;
         Ok(path)
@@ -321,7 +323,7 @@ mod tests {
         let authority = CaDirectory::open_or_create(&dir.path().join("authority")).unwrap();
         assert!(authority.is_new && !CaDirectory::open_or_create(&authority.dir).unwrap().is_new);
         authority.issue_node(&config, 90).unwrap();
-        let pem = config.certificates().unwrap().unwrap();
+        let pem = config.read_pem_credentials().unwrap().unwrap();
         assert_eq!(
             fen_net::certificate_names(&pem.certificate),
             ["node-1.fen", "nodes.fen", "node-1.bank.example", "localhost"],

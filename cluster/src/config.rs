@@ -68,7 +68,7 @@ pub use tokens::TokensConfig;
 use crate::error::NodeError;
 use fen_access::audit::AuditFileLimits;
 use fen_api::{ClientSecurity, wire};
-use fen_net::{ClusterId, NodeId, Pem};
+use fen_net::{ClusterId, NodeId, PemBundle};
 use fen_raft::RaftTiming;
 use fen_tabular::{from_toml, read_document_file};
 use serde::{Deserialize, Serialize};
@@ -143,7 +143,7 @@ impl Default for AuditConfig {
 
 impl AuditConfig {
     /// Expresses the retention as a number of equally sized files.
-    pub(crate) fn limits(&self) -> AuditFileLimits {
+    pub(crate) fn file_limits(&self) -> AuditFileLimits {
         let file_bytes = AuditFileLimits::default().file_bytes;
         let files = usize::try_from((self.kept_gb << 30) / file_bytes).unwrap_or(usize::MAX);
         AuditFileLimits { file_bytes, files }
@@ -180,7 +180,7 @@ fn log_mb_max() -> u64 {
 
 impl ArchiveConfig {
     /// Creates a configuration for this directory, with defaults for everything else.
-    pub fn at(directory: &Path) -> Self {
+    pub fn for_directory(directory: &Path) -> Self {
         let directory = directory.to_owned();
         Self { directory, every_seconds: default_archive_interval_seconds(), log_mb_max: log_mb_max() }
     }
@@ -309,7 +309,7 @@ fn has_port(address: &str) -> bool {
 
 /// A node's PEM-encoded credentials.
 #[derive(Clone, Debug)]
-pub struct Certificates {
+pub struct PemCredentials {
     /// The cluster's CA certificate.
     pub authority: String,
     /// The node's certificate.
@@ -344,7 +344,7 @@ impl Config {
     pub fn read(file: &Path) -> Result<Self, NodeError> {
         let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
         let text = read_document_file(file).map_err(|error| config_error(error.to_string()))?;
-        let mut config: Self = from_toml(&text).map_err(|error| config_error(with_suggestion(&error)))?;
+        let mut config: Self = from_toml(&text).map_err(|error| config_error(format_parse_error(&error)))?;
         let dir = file.parent().unwrap_or(Path::new(""));
         config.data = dir.join(&config.data);
         let security = &mut config.security;
@@ -353,16 +353,16 @@ impl Config {
             *path = dir.join(&*path);
         }
         if let Some(archive) = &mut config.archive {
-            archive.directory = fen_objects::resolve(dir, &archive.directory);
+            archive.directory = fen_objects::resolve_location(dir, &archive.directory);
         }
         if let Some(tokens) = &mut config.security.tokens {
             tokens.resolve_paths(dir);
         }
-        config.check().map_err(config_error)?;
+        config.validate().map_err(config_error)?;
         Ok(config)
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         self.cluster_id()?;
         if self.node == 0 {
             return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
@@ -397,7 +397,7 @@ impl Config {
         }
         self.check_advertised()?;
         self.zone.as_deref().map_or(Ok(()), balancer::check_zone)?;
-        self.balancer.check()?;
+        self.balancer.validate()?;
         if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.every_seconds)) {
             return Err("archive.every_seconds: must be 1 to 60".to_owned());
         }
@@ -475,23 +475,23 @@ impl Config {
 
     /// Reads the node's current credentials and trust settings from their files. Returns `None` in plaintext
     /// mode.
-    pub(crate) fn read_tls_credentials(&self) -> Result<Option<Pem>, NodeError> {
-        let Some(Certificates { authority, certificate, key }) = self.certificates()? else {
+    pub(crate) fn read_tls_credentials(&self) -> Result<Option<PemBundle>, NodeError> {
+        let Some(PemCredentials { authority, certificate, key }) = self.read_pem_credentials()? else {
             return Ok(None);
         };
         let revoked = self.security.revoked.as_deref().map(read_pem).transpose()?.unwrap_or_default();
-        Ok(Some(Pem { authority, certificate, key, revoked }))
+        Ok(Some(PemBundle { authority, certificate, key, revoked }))
     }
 
     /// Reads the certificate and key files, if they are configured.
-    pub fn certificates(&self) -> Result<Option<Certificates>, NodeError> {
+    pub fn read_pem_credentials(&self) -> Result<Option<PemCredentials>, NodeError> {
         let security = &self.security;
         let (Some(authority), Some(certificate), Some(key)) =
             (&security.authority, &security.certificate, &security.key)
         else {
             return Ok(None);
         };
-        Ok(Some(Certificates {
+        Ok(Some(PemCredentials {
             authority: read_pem(authority)?,
             certificate: read_pem(certificate)?,
             key: read_pem(key)?,
@@ -508,7 +508,7 @@ fn read_pem(path: &Path) -> Result<String, NodeError> {
 }
 
 /// Formats a parse error, suggesting the closest valid key if one is misspelt.
-fn with_suggestion(message: &str) -> String {
+fn format_parse_error(message: &str) -> String {
     let message = message.trim_end();
     let quoted = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>();
     let Some(line) = message.lines().find(|line| line.contains("unknown field")) else {
@@ -539,7 +539,7 @@ fn edit_distance(source: &str, other: &str) -> usize {
     row[other.len()]
 }
 
-impl Certificates {
+impl PemCredentials {
     /// Returns the TLS settings for a local client that uses the node's own certificate.
     pub fn client_security(&self) -> ClientSecurity {
         ClientSecurity {
@@ -608,7 +608,7 @@ mod tests {
         assert!(error_for("node = 1", "node = 1\nwatch_address = \"10.0.0.1:3\"").contains("watch_address"));
         let with_retention =
             |kept_gb: u32| read(&format!("{VALID_CONFIG_TOML}[audit]\nkept_gb = {kept_gb}\n"));
-        assert_eq!(with_retention(22).unwrap().audit.limits().files, 352, "files of 64 MiB each");
+        assert_eq!(with_retention(22).unwrap().audit.file_limits().files, 352, "files of 64 MiB each");
         assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
         let archived = format!("{VALID_CONFIG_TOML}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level};
 
-const REDACTED: &str = "[redacted]";
+const REDACTED_PLACEHOLDER: &str = "[redacted]";
 /// The number of log events retained.
 const RETAINED_LOG_EVENTS_MAX: usize = 2_000;
 /// The number of characters retained of each log field.
@@ -64,7 +64,7 @@ pub fn set_profiler(profiler: Profiler) {
     PROFILER.get_or_init(|| profiler);
 }
 
-pub(crate) fn profiler() -> Option<Profiler> {
+pub(crate) fn installed_profiler() -> Option<Profiler> {
     PROFILER.get().copied()
 }
 
@@ -112,7 +112,7 @@ impl Visit for RedactedFields<'_> {
         let text = if is_safe_field(self.module, field.name()) {
             format!("{value:?}").chars().take(FIELD_CHARACTERS_MAX).collect()
         } else {
-            REDACTED.to_owned()
+            REDACTED_PLACEHOLDER.to_owned()
         };
         self.fields.insert(field.name().to_owned(), Value::String(text));
     }
@@ -121,15 +121,17 @@ impl Visit for RedactedFields<'_> {
 /// Returns a configuration as JSON. Paths of keys and URLs, which can contain credentials, are redacted.
 pub(crate) fn redacted_config(config: &Config) -> Value {
     let mut value = serde_json::to_value(config).unwrap_or_default();
-    redact("", &mut value);
+    redact_config_strings("", &mut value);
     value
 }
 
-fn redact(key: &str, value: &mut Value) {
+fn redact_config_strings(key: &str, value: &mut Value) {
     match value {
-        Value::Object(table) => table.iter_mut().for_each(|(key, value)| redact(key, value)),
-        Value::Array(values) => values.iter_mut().for_each(|value| redact(key, value)),
-        Value::String(text) if !UNREDACTED_CONFIG_KEYS.contains(&key) => REDACTED.clone_into(text),
+        Value::Object(table) => table.iter_mut().for_each(|(key, value)| redact_config_strings(key, value)),
+        Value::Array(values) => values.iter_mut().for_each(|value| redact_config_strings(key, value)),
+        Value::String(text) if !UNREDACTED_CONFIG_KEYS.contains(&key) => {
+            REDACTED_PLACEHOLDER.clone_into(text)
+        }
         Value::String(_) | Value::Number(_) | Value::Bool(_) | Value::Null => {}
     }
 }
@@ -142,9 +144,12 @@ mod tests {
     fn unlisted_configuration_text_is_redacted() {
         let tokens = json!({"keys": "https://user:secret@login.example", "services": ["payroll"]});
         let mut config = json!({"node": 1, "zone": "a", "tokens": tokens, "future_key": "secret"});
-        redact("", &mut config);
-        let tokens = json!({"keys": REDACTED, "services": [REDACTED]});
-        assert_eq!(config, json!({"node": 1, "zone": "a", "tokens": tokens, "future_key": REDACTED}));
+        redact_config_strings("", &mut config);
+        let tokens = json!({"keys": REDACTED_PLACEHOLDER, "services": [REDACTED_PLACEHOLDER]});
+        assert_eq!(
+            config,
+            json!({"node": 1, "zone": "a", "tokens": tokens, "future_key": REDACTED_PLACEHOLDER})
+        );
     }
 
     #[test]

@@ -43,7 +43,7 @@ pub use split_abort::SplitChange;
 use balancer::BalancerState;
 use fen_access::AccessControl;
 use fen_book::home::{SLOTS, Slot, Slots};
-use fen_net::{INITIAL_BEHAVIOUR, NodeId, Peers};
+use fen_net::{INITIAL_BEHAVIOUR, NodeId, PeerRecords};
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -219,7 +219,7 @@ pub struct Directory {
     /// The balancer's mode and the nodes' zones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) balancer: BalancerState,
-    /// The cluster's behaviour version, which its shards follow. See [`fen_net::Release`].
+    /// The cluster's behaviour version, which its shards follow. See [`fen_net::ReleaseVersions`].
     #[serde(default = "first_behaviour")]
     pub behaviour: u16,
 }
@@ -257,19 +257,19 @@ impl Directory {
     }
 
     /// Returns the shard that owns a slot, or `None` before initialisation.
-    pub fn shard_of(&self, slot: Slot) -> Option<GroupId> {
+    pub fn shard_of_slot(&self, slot: Slot) -> Option<GroupId> {
         let after = self.slots.partition_point(|range| range.first <= slot.number());
         self.slots.get(after.checked_sub(1)?).map(|range| GroupId(range.group))
     }
 
     /// Returns a shard's entry, even while the shard is being created.
-    pub fn shard(&self, group: GroupId) -> Option<&ShardEntry> {
-        self.groups().find(|shard| shard.group == group.0)
+    pub fn shard_entry(&self, group: GroupId) -> Option<&ShardEntry> {
+        self.all_shard_entries().find(|shard| shard.group == group.0)
     }
 
     /// Returns the number of the next shard.
     pub fn next_shard(&self) -> u32 {
-        self.groups().last().map_or(0, |shard| shard.group).max(self.given_up) + 1
+        self.all_shard_entries().last().map_or(0, |shard| shard.group).max(self.given_up) + 1
     }
 
     /// Returns whether transfers may pass through clearing accounts. A split converts some reservations even if
@@ -279,7 +279,7 @@ impl Directory {
     }
 
     /// Returns all shards, including one that is being created.
-    pub fn groups(&self) -> impl Iterator<Item = &ShardEntry> {
+    pub fn all_shard_entries(&self) -> impl Iterator<Item = &ShardEntry> {
         self.shards.iter().chain(self.active_split().map(|shard_split| &shard_split.shard))
     }
 
@@ -299,14 +299,14 @@ impl Directory {
         for slot in &shard_split.slots {
             moving.add(*slot);
         }
-        for slot in self.slots_in(shard_split.parent) {
+        for slot in self.slots_of_shard(shard_split.parent) {
             staying.add(slot);
         }
         (staying.without(&moving), moving)
     }
 
     /// Returns the slots of a shard, in order.
-    fn slots_in(&self, group: u32) -> impl Iterator<Item = u16> {
+    fn slots_of_shard(&self, group: u32) -> impl Iterator<Item = u16> {
         let ends = self.slots.iter().skip(1).map(|range| range.first).chain([SLOTS]);
         let ranges = self.slots.iter().zip(ends).filter(move |(range, _)| range.group == group);
         ranges.flat_map(|(range, end)| range.first..end)
@@ -319,9 +319,9 @@ impl Directory {
     }
 
     /// Returns the information by which nodes identify each other.
-    pub(crate) fn peers(&self) -> Peers {
+    pub(crate) fn peer_identities(&self) -> PeerRecords {
         let addresses = self.nodes.iter().map(|(id, entry)| (*id, entry.peer_address.clone()));
-        Peers {
+        PeerRecords {
             data_dir_ids: self.folders.clone(),
             addresses: addresses.collect(),
             removed: self.retired.clone(),
@@ -329,17 +329,17 @@ impl Directory {
     }
 
     /// Returns a node's entry.
-    pub fn node(&self, node: NodeId) -> Option<&NodeEntry> {
+    pub fn node_entry(&self, node: NodeId) -> Option<&NodeEntry> {
         self.nodes.get(&node.0)
     }
 
     /// Returns the number of slots that a shard owns.
     pub fn slot_count(&self, group: GroupId) -> u32 {
-        self.slots_in(group.0).map(|_| 1).sum()
+        self.slots_of_shard(group.0).map(|_| 1).sum()
     }
 
     /// Returns the latest version of a product.
-    pub fn product(&self, id: u128) -> Option<&ProductEntry> {
+    pub fn latest_product(&self, id: u128) -> Option<&ProductEntry> {
         let id = id.to_string();
         self.products.iter().rev().find(|product| product.id == id)
     }

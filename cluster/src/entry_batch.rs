@@ -58,20 +58,23 @@ impl Default for EntryBatchPacker {
 
 impl EntryBatchPacker {
     /// Returns whether a command with a body of this size still fits.
-    pub fn fits(&self, body_bytes: usize) -> bool {
+    pub fn has_capacity_for(&self, body_bytes: usize) -> bool {
         usize::from(self.commands) < COMMANDS_PER_ENTRY_MAX
             && self.bytes.len() + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
     /// Returns whether such a command still fits together with `others` commands that have no body.
-    pub fn fits_with(&self, body_bytes: usize, others: u16) -> bool {
+    pub fn has_capacity_with_extra(&self, body_bytes: usize, others: u16) -> bool {
         usize::from(self.commands + others) < COMMANDS_PER_ENTRY_MAX
-            && self.fits(body_bytes + usize::from(others) * HEADER_BYTES)
+            && self.has_capacity_for(body_bytes + usize::from(others) * HEADER_BYTES)
     }
 
     /// Adds a command, which must fit.
-    pub fn add(&mut self, command: &PackedCommand) {
-        assert!(self.fits(command.body.len()), "command exceeds the size limit of the entry batch");
+    pub fn add_command(&mut self, command: &PackedCommand) {
+        assert!(
+            self.has_capacity_for(command.body.len()),
+            "command exceeds the size limit of the entry batch"
+        );
         let length = u32::try_from(command.body.len()).expect("an entry batch is shorter than 4 GiB");
         self.bytes.put_u16_le(command.kind);
         self.bytes.put_u16_le(0);
@@ -84,11 +87,11 @@ impl EntryBatchPacker {
 
     /// Returns the encoded entry batch, without a log time.
     pub fn finish(self) -> Bytes {
-        self.finish_at(0)
+        self.finish_with_log_time(0)
     }
 
     /// Returns the encoded entry batch with a log time, which earlier releases ignore.
-    pub fn finish_at(mut self, log_time: u64) -> Bytes {
+    pub fn finish_with_log_time(mut self, log_time: u64) -> Bytes {
         self.bytes[8..16].copy_from_slice(&log_time.to_le_bytes());
         self.bytes[0..2].copy_from_slice(&ENTRY_BATCH_VERSION.to_le_bytes());
         self.bytes[2..4].copy_from_slice(&self.commands.to_le_bytes());
@@ -129,7 +132,7 @@ pub(crate) fn replication_end_entry() -> Bytes {
 }
 
 /// Returns the origin of an entry batch.
-pub(crate) fn origin(entry_batch: &[u8]) -> EntryBatchOrigin {
+pub(crate) fn entry_batch_origin(entry_batch: &[u8]) -> EntryBatchOrigin {
     match entry_batch.first_chunk::<8>() {
         Some([version @ .., _, _, a, b, c, d]) if *version == FOLLOWED_ENTRY_VERSION.to_le_bytes() => {
             EntryBatchOrigin::Followed(u32::from_le_bytes([*a, *b, *c, *d]))
@@ -149,7 +152,7 @@ pub fn is_idle(entry_batch: &[u8]) -> bool {
 }
 
 /// Decodes the commands of an entry batch. The error describes why the bytes are invalid.
-pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
+pub fn unpack_entry_batch(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
     if entry_batch.len() < HEADER_BYTES {
         return Err("entry batch has no header".to_owned());
     }
@@ -217,16 +220,16 @@ mod tests {
             .map(|size| PackedCommand { kind: 7, body: Bytes::from(vec![9; *size]) })
             .collect();
         for command in &commands {
-            packer.add(command);
+            packer.add_command(command);
         }
         let entry_batch = packer.finish();
-        assert_eq!(unpack(entry_batch.clone()).unwrap(), commands);
+        assert_eq!(unpack_entry_batch(entry_batch.clone()).unwrap(), commands);
         for cut in 0..entry_batch.len() {
-            assert!(unpack(entry_batch.slice(..cut)).is_err(), "truncated at {cut}");
+            assert!(unpack_entry_batch(entry_batch.slice(..cut)).is_err(), "truncated at {cut}");
         }
         let mut extended = BytesMut::from(&entry_batch[..]);
         extended.put_u8(0);
-        assert!(unpack(extended.freeze()).is_err());
+        assert!(unpack_entry_batch(extended.freeze()).is_err());
     }
 
     #[test]
@@ -234,12 +237,12 @@ mod tests {
         let entry_batch = |kinds: &[(u16, usize)], time| {
             let mut packer = EntryBatchPacker::default();
             for (kind, bytes) in kinds {
-                packer.add(&PackedCommand { kind: *kind, body: Bytes::from(vec![0; *bytes]) });
+                packer.add_command(&PackedCommand { kind: *kind, body: Bytes::from(vec![0; *bytes]) });
             }
-            packer.finish_at(time)
+            packer.finish_with_log_time(time)
         };
         let pulses = entry_batch(&[(PULSE, 0), (PULSE, 0)], 77);
-        assert_eq!((log_time(&pulses), unpack(pulses.clone()).unwrap().len()), (77, 2));
+        assert_eq!((log_time(&pulses), unpack_entry_batch(pulses.clone()).unwrap().len()), (77, 2));
         assert!(is_idle(&pulses) && log_time(&[1; 9]) == 0);
         assert!(!is_idle(&entry_batch(&[(PULSE, 0), (PULSE + 1, 0)], 77)));
         assert!(!is_idle(&entry_batch(&[(PULSE + 1, 128)], 77)));
@@ -248,17 +251,20 @@ mod tests {
     #[test]
     fn replicated_batch_keeps_its_commands_and_origin() {
         let mut packer = EntryBatchPacker::default();
-        packer.add(&PackedCommand { kind: 7, body: Bytes::from_static(b"abc") });
-        let own = packer.finish_at(77);
+        packer.add_command(&PackedCommand { kind: 7, body: Bytes::from_static(b"abc") });
+        let own = packer.finish_with_log_time(77);
         let replicated = to_standby_entry(Some(&own), (5 << 32) + 9);
         assert_eq!(
-            (origin(&own), origin(&replicated)),
+            (entry_batch_origin(&own), entry_batch_origin(&replicated)),
             (EntryBatchOrigin::Own, EntryBatchOrigin::Followed(9))
         );
-        assert_eq!((log_time(&replicated), unpack(replicated.clone())), (77, unpack(own)));
-        assert_eq!(unpack(to_standby_entry(None, 3)).unwrap(), []);
         assert_eq!(
-            (origin(&replication_end_entry()), origin(&[])),
+            (log_time(&replicated), unpack_entry_batch(replicated.clone())),
+            (77, unpack_entry_batch(own))
+        );
+        assert_eq!(unpack_entry_batch(to_standby_entry(None, 3)).unwrap(), []);
+        assert_eq!(
+            (entry_batch_origin(&replication_end_entry()), entry_batch_origin(&[])),
             (EntryBatchOrigin::Ends, EntryBatchOrigin::Own)
         );
     }
@@ -266,8 +272,9 @@ mod tests {
     #[test]
     fn a_full_batch_fits_alone() {
         let mut packer = EntryBatchPacker::default();
-        assert!(packer.fits(fen_book::EVENTS_MAX * 128));
-        packer.add(&PackedCommand { kind: 1, body: Bytes::from(vec![0; fen_book::EVENTS_MAX * 128]) });
+        assert!(packer.has_capacity_for(fen_book::EVENTS_MAX * 128));
+        packer
+            .add_command(&PackedCommand { kind: 1, body: Bytes::from(vec![0; fen_book::EVENTS_MAX * 128]) });
         assert!(packer.finish().len() <= ENTRY_BATCH_BYTES_MAX);
     }
 }

@@ -5,7 +5,7 @@
 use crate::clock::{ProposalClock, SystemClock};
 use crate::config::{ArchiveConfig, Config};
 use crate::error::NodeError;
-use fen_net::{Release, Tcp, Transport};
+use fen_net::{ReleaseVersions, TcpTransport, Transport};
 use fen_raft::{EntryBatch, Executor, LogPosition};
 use fen_store::disk::{Disk, RealDisk};
 use std::path::PathBuf;
@@ -53,7 +53,7 @@ pub struct NodeEnvironment {
     /// The observer, which is `None` in production.
     pub observer: Option<Arc<dyn ApplyObserver>>,
     /// The versions that the node's binary supports. A test can substitute the next release.
-    pub release: Release,
+    pub release: ReleaseVersions,
 }
 
 fn open_archive(archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
@@ -69,7 +69,7 @@ impl NodeEnvironment {
         let disk = RealDisk::open(&config.data).map_err(|error| NodeError::Data(error.to_string()))?;
         Ok(Self {
             disk: fen_objects::with_remote_history(Arc::new(disk)),
-            wire: Arc::new(Tcp),
+            wire: Arc::new(TcpTransport),
             executor: Executor::Threads,
             clock: Arc::new(SystemClock),
             listener: ClientListener::Network,
@@ -77,7 +77,7 @@ impl NodeEnvironment {
             archive: config.archive.as_ref().map(open_archive).transpose()?,
             followed_archive: None,
             observer: None,
-            release: Release::CURRENT,
+            release: ReleaseVersions::CURRENT,
         })
     }
 }

@@ -71,7 +71,7 @@ impl ServeError {
     }
 
     /// Attributes a missing response to a shard, once the router has stopped retrying. Other errors are unchanged.
-    pub(crate) fn in_shard(self, group: GroupId) -> Self {
+    pub(crate) fn attribute_to_shard(self, group: GroupId) -> Self {
         let reason = if let Self::Unavailable(reason) = self {
             reason
         } else if matches!(self, Self::NotLeader(_)) {

@@ -188,7 +188,7 @@ impl Gateway {
     fn remote_leader_address(&self, leader: Option<NodeId>) -> Option<String> {
         let leader = leader.filter(|leader| *leader != self.context.node)?;
         let directory = self.context.router.directory();
-        directory.node(leader).map(|entry| entry.client_address.clone())
+        directory.node_entry(leader).map(|entry| entry.client_address.clone())
     }
 
     /// Builds the response to a read, with its staleness if a replica served it.

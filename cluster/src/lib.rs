@@ -38,7 +38,7 @@ mod server;
 pub mod shard;
 pub mod traces;
 
-pub use config::{ArchiveConfig, Certificates, Config, NodeResourceLimits, SecurityConfig, TimingConfig};
+pub use config::{ArchiveConfig, Config, NodeResourceLimits, PemCredentials, SecurityConfig, TimingConfig};
 pub use environment::{ClientListener, NodeEnvironment};
 pub use error::{NodeError, ServeError};
 pub use fen_book::home as route;

@@ -165,7 +165,7 @@ impl LocalClusterLayout {
             ca.issue_client("client", directory, CERTIFICATE_DAYS)?;
         }
         for (index, file) in (0..self.nodes).zip(&files) {
-            let config = self.config(index, &cluster).map_err(io_error)?;
+            let config = self.build_node_config(index, &cluster).map_err(io_error)?;
             let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
             write_private(file, &text).map_err(|error| io_error(error.to_string()))?;
             if let Some(ca) = &ca {
@@ -175,19 +175,19 @@ impl LocalClusterLayout {
         Ok(files)
     }
 
-    fn config(self, index: u16, cluster: &str) -> Result<Config, String> {
+    fn build_node_config(self, index: u16, cluster: &str) -> Result<Config, String> {
         let node = u64::from(index) + 1;
         let security = if self.is_plaintext {
             SecurityConfig { plaintext: true, ..SecurityConfig::default() }
         } else {
-            security_of(node)
+            node_security_config(node)
         };
         Ok(Config {
             cluster: cluster.to_owned(),
             node,
             data: format!("node-{node}").into(),
-            peer_address: self.address(index, PEER_PORT_OFFSET)?,
-            client_address: self.address(index, 0)?,
+            peer_address: self.node_socket_address(index, PEER_PORT_OFFSET)?,
+            client_address: self.node_socket_address(index, 0)?,
             watch_address: None,
             security,
             limits: NodeResourceLimits::default(),
@@ -202,20 +202,20 @@ impl LocalClusterLayout {
     }
 
     /// Returns the IP address of the node at a zero-based index.
-    fn host(self, index: u16) -> IpAddr {
+    fn node_ip_address(self, index: u16) -> IpAddr {
         IpAddr::V4(match self.hosts {
             NodeIpAssignment::Loopback => Ipv4Addr::LOCALHOST,
             NodeIpAssignment::From(first) => Ipv4Addr::from_bits(first.to_bits() + u32::from(index)),
         })
     }
 
-    fn address(self, index: u16, port_offset: u16) -> Result<SocketAddr, String> {
+    fn node_socket_address(self, index: u16, port_offset: u16) -> Result<SocketAddr, String> {
         let offset = port_offset + index;
         let port = self
             .port
             .checked_add(offset)
             .ok_or_else(|| format!("port {} plus offset {offset} is out of range", self.port))?;
-        Ok(SocketAddr::from((self.host(index), port)))
+        Ok(SocketAddr::from((self.node_ip_address(index), port)))
     }
 }
 
@@ -243,7 +243,7 @@ pub fn enable_browser_consoles(files: &[PathBuf], port: u16) -> Result<(), Local
 }
 
 /// Returns a node's certificate paths, which are next to its configuration file.
-fn security_of(node: u64) -> SecurityConfig {
+fn node_security_config(node: u64) -> SecurityConfig {
     SecurityConfig {
         plaintext: false,
         authority: Some("authority.pem".into()),
@@ -277,7 +277,7 @@ impl LocalCluster {
     /// # Errors
     /// Returns an error if a configuration is invalid or a process cannot be started.
     pub fn start(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
-        Self::start_all(program, files, false, Vec::new())
+        Self::start_all_nodes(program, files, false, Vec::new())
     }
 
     /// Like [`LocalCluster::start`], but writes each node's log output to a file next to its configuration,
@@ -286,7 +286,7 @@ impl LocalCluster {
     /// # Errors
     /// Returns the same errors as [`LocalCluster::start`].
     pub fn start_quietly(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
-        Self::start_all(program, files, true, Vec::new())
+        Self::start_all_nodes(program, files, true, Vec::new())
     }
 
     /// Like [`LocalCluster::start_quietly`], but starts each node through its own launcher, such as `nsenter`
@@ -299,10 +299,10 @@ impl LocalCluster {
         program: &Path,
         files: &[PathBuf],
     ) -> Result<Self, LocalError> {
-        Self::start_all(program, files, true, launchers)
+        Self::start_all_nodes(program, files, true, launchers)
     }
 
-    fn start_all(
+    fn start_all_nodes(
         program: &Path,
         files: &[PathBuf],
         is_quiet: bool,
@@ -317,7 +317,7 @@ impl LocalCluster {
     }
 
     /// Returns the number of nodes.
-    pub fn size(&self) -> usize {
+    pub fn node_count(&self) -> usize {
         self.nodes.len()
     }
 
@@ -367,7 +367,7 @@ impl LocalCluster {
     }
 
     /// Kills a node's process with SIGKILL, simulating a power failure.
-    pub fn kill(&mut self, index: usize) {
+    pub fn kill_node(&mut self, index: usize) {
         if let Some(mut child) = self.nodes[index].child.take() {
             // The process may have exited already; reap it in either case.
             let _result = child.kill();
@@ -388,19 +388,19 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns an error if the process is not running.
-    pub fn suspend(&mut self, index: usize) -> Result<(), LocalError> {
-        self.signal(index, rustix::process::Signal::STOP)
+    pub fn suspend_node(&mut self, index: usize) -> Result<(), LocalError> {
+        self.signal_node(index, rustix::process::Signal::STOP)
     }
 
     /// Resumes a suspended process (SIGCONT).
     ///
     /// # Errors
     /// Returns an error if the process is not running.
-    pub fn resume(&mut self, index: usize) -> Result<(), LocalError> {
-        self.signal(index, rustix::process::Signal::CONT)
+    pub fn resume_node(&mut self, index: usize) -> Result<(), LocalError> {
+        self.signal_node(index, rustix::process::Signal::CONT)
     }
 
-    fn signal(&self, index: usize, signal: rustix::process::Signal) -> Result<(), LocalError> {
+    fn signal_node(&self, index: usize, signal: rustix::process::Signal) -> Result<(), LocalError> {
         let node = &self.nodes[index];
         let process = node.child.as_ref().map(rustix::process::Pid::from_child);
         let sent = process.ok_or(rustix::io::Errno::SRCH);
@@ -417,8 +417,8 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns an error if the directory cannot be written or the process cannot be started.
-    pub fn replace(&mut self, index: usize) -> Result<(u64, SocketAddr, SocketAddr), LocalError> {
-        self.kill(index);
+    pub fn replace_node(&mut self, index: usize) -> Result<(u64, SocketAddr, SocketAddr), LocalError> {
+        self.kill_node(index);
         let id = 1 + self.nodes.iter().map(|node| node.config.node).max().unwrap_or(0);
         let node = &mut self.nodes[index];
         let io_error = |reason: String| LocalError::Io { path: node.file.display().to_string(), reason };
@@ -430,7 +430,7 @@ impl LocalCluster {
             data: format!("node-{id}").into(),
             peer_address: address_at(PEER_PORT_OFFSET),
             client_address: address_at(0),
-            security: if is_plaintext { node.config.security.clone() } else { security_of(id) },
+            security: if is_plaintext { node.config.security.clone() } else { node_security_config(id) },
             ..node.config.clone()
         };
         let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
@@ -455,7 +455,7 @@ impl LocalCluster {
     }
 
     /// Returns a node's id, its process id if it is running, its configuration file and its client address.
-    pub fn node(&self, index: usize) -> (u64, Option<u32>, &Path, SocketAddr) {
+    pub fn node_details(&self, index: usize) -> (u64, Option<u32>, &Path, SocketAddr) {
         let LocalNode { file, config, child } = &self.nodes[index];
         (config.node, child.as_ref().map(Child::id), file, config.client_address)
     }
@@ -480,22 +480,22 @@ impl LocalCluster {
     /// # Errors
     /// Returns an error if the certificates cannot be read.
     pub fn client(&self) -> Result<Client, LocalError> {
-        self.client_to(&self.endpoints())
+        self.client_for_endpoints(&self.endpoints())
     }
 
     /// Returns a client that connects to a single node.
     ///
     /// # Errors
     /// Returns the same errors as [`LocalCluster::client`].
-    pub fn client_of(&self, index: usize) -> Result<Client, LocalError> {
-        self.client_to(&[self.nodes[index].config.client_address.to_string()])
+    pub fn client_for_node(&self, index: usize) -> Result<Client, LocalError> {
+        self.client_for_endpoints(&[self.nodes[index].config.client_address.to_string()])
     }
 
-    fn client_to(&self, endpoints: &[String]) -> Result<Client, LocalError> {
+    fn client_for_endpoints(&self, endpoints: &[String]) -> Result<Client, LocalError> {
         let Some(first) = self.nodes.first() else {
             return Err(LocalError::LayoutMismatch("a layout of no nodes".to_owned()));
         };
-        let security = first.config.certificates()?.map(|pem| pem.client_security());
+        let security = first.config.read_pem_credentials()?.map(|pem| pem.client_security());
         let options = ClientOptions { security, ..ClientOptions::default() };
         Ok(Client::new(endpoints, options)?)
     }
@@ -520,7 +520,7 @@ impl Drop for LocalCluster {
     fn drop(&mut self) {
         for index in 0..self.nodes.len() {
             // A suspended process would not notice the closed input. The error for an exited one is ignored.
-            let _resumed = self.resume(index);
+            let _resumed = self.resume_node(index);
         }
         let mut children: Vec<Child> = self.nodes.iter_mut().filter_map(|node| node.child.take()).collect();
         for child in &mut children {

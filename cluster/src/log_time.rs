@@ -40,7 +40,7 @@ impl LogTime {
     /// Returns the log time for an entry that is proposed at wall-clock time `now`.
     pub(crate) fn next(&self, now: u64) -> u64 {
         #[cfg(feature = "planted")]
-        if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::LogTimeOfClock) {
+        if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::LogTimeOfClock) {
             return now;
         }
         let next = |latest: u64| now.max(latest.saturating_add(1));
@@ -65,7 +65,7 @@ impl LogPrefixScanner {
 
     /// Returns whether the next entry, whose log time is `time` or 0, belongs to the cut. Once an entry is
     /// excluded, so are all later ones.
-    pub fn includes(&mut self, time: u64) -> bool {
+    pub fn admit_next_entry(&mut self, time: u64) -> bool {
         self.latest = self.latest.max(time);
         self.latest <= self.until
     }
@@ -107,9 +107,9 @@ mod tests {
     fn cut_ends_at_the_first_later_entry() {
         let mut cut = LogPrefixScanner::new(10, 3);
         assert_eq!(
-            [4, 0, 10, 2, 11, 5].map(|time| cut.includes(time)),
+            [4, 0, 10, 2, 11, 5].map(|time| cut.admit_next_entry(time)),
             [true, true, true, true, false, false]
         );
-        assert!(!LogPrefixScanner::new(10, 11).includes(0));
+        assert!(!LogPrefixScanner::new(10, 11).admit_next_entry(0));
     }
 }

@@ -65,11 +65,11 @@ use crate::shard::membership::status_message;
 use access::NodeAccess;
 use customers::NodeCustomers;
 use fen_api::wire;
-use fen_console::Logins;
+use fen_console::LoginStore;
 use fen_net::NodeId;
 use fen_raft::{GroupId, Members, Peer};
 use health::HealthProbeState;
-use log_archive::Archiver;
+use log_archive::LogArchiver;
 use router::ShardRouter;
 use standby::status::failover_status;
 use std::collections::BTreeMap;
@@ -90,10 +90,10 @@ pub struct NodeContext {
     pub(crate) cluster: String,
     pub(crate) health: HealthProbeState,
     /// The log archiver, if archiving is configured.
-    pub(crate) archiver: Option<Archiver>,
+    pub(crate) archiver: Option<LogArchiver>,
     pub(crate) access: NodeAccess,
     /// The users who logged in to the console with a link.
-    pub(crate) logins: Arc<Logins>,
+    pub(crate) logins: Arc<LoginStore>,
     /// The console's URL, once the listener is running.
     pub(crate) console: OnceLock<String>,
     /// The keys and indexes of customer records.
@@ -119,7 +119,7 @@ impl NodeContext {
         let mut groups: Vec<wire::GroupStatus> = directory_status.into_iter().chain(shards).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
-            let shard = directory.shard(GroupId(group.group));
+            let shard = directory.shard_entry(GroupId(group.group));
             group.wanted = shard.map_or_else(|| directory.keepers.clone(), |shard| shard.wanted.clone());
             group.slots = directory.slot_count(GroupId(group.group));
             for lag in &mut group.lags {
@@ -141,7 +141,7 @@ impl NodeContext {
             shards_last,
             behaviour: u32::from(directory.behaviour),
             clock_ahead_ms: self.router.clocks().ahead_ms(),
-            access: directory.access.mode().name().to_owned(),
+            access: directory.access.enforcement_mode().name().to_owned(),
             standby: self.standby_status(&directory),
             fence: self.fence_status(),
             takeover: directory.takeover.as_ref().map(|takeover| failover_status(takeover, directory.term)),
@@ -199,8 +199,9 @@ impl NodeContext {
         }
         if current.is_initialised() {
             let shards = current.shards.len();
-            let is_same_cluster = request.nodes.iter().all(|node| current.node(NodeId(node.id)).is_some())
-                && usize::try_from(request.shards).is_ok_and(|requested| requested <= shards);
+            let is_same_cluster =
+                request.nodes.iter().all(|node| current.node_entry(NodeId(node.id)).is_some())
+                    && usize::try_from(request.shards).is_ok_and(|requested| requested <= shards);
             let reason = format!(
                 "the cluster is already bootstrapped, with {} nodes and {shards} shards: use fen \
                  cluster add-node or add-shard",
@@ -256,10 +257,10 @@ impl NodeContext {
             return self.router.request_directory(&request, deadline).await.map(|_| ());
         }
         let directory = self.router.directory();
-        if directory.shard(group).is_none() {
+        if directory.shard_entry(group).is_none() {
             return Err(ServeError::Rejected(format!("there is no shard {}", group.0)));
         }
-        self.router.request(group, &request, deadline).await?;
+        self.router.request_from_leader(group, &request, deadline).await?;
         // The transfer must also work while the directory has no quorum, so the hold is best effort.
         if directory.has_balancer() {
             let hold = DirectoryChange::Balancer(BalancerChange::Hold { group: group.0 });

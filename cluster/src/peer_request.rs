@@ -96,11 +96,11 @@ pub enum RemittanceTextsRequest {
     /// Lists the file names of the texts that the node stores or has erased, one per line, starting after the
     /// given name. The response is empty if the digest of all names matches. Used by a node that was offline;
     /// earlier releases reject it.
-    Names(Digest, String),
+    Names(Sha256Digest, String),
 }
 
 /// A SHA-256 digest.
-pub type Digest = [u8; 32];
+pub type Sha256Digest = [u8; 32];
 
 /// The caller on whose behalf a peer sends a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -166,11 +166,11 @@ pub(crate) fn is_decodable_by(protocol: u16, request: &[u8]) -> bool {
 impl PeerRequest {
     /// Encodes the request in a form that any node can decode.
     pub fn encode(&self) -> Bytes {
-        self.encode_for(0, None)
+        self.encode_for_protocol(0, None)
     }
 
     /// Encodes the request for a node that uses `protocol`, with the latest log time known to the sender.
-    pub(crate) fn encode_for(&self, protocol: u16, log_time: Option<u64>) -> Bytes {
+    pub(crate) fn encode_for_protocol(&self, protocol: u16, log_time: Option<u64>) -> Bytes {
         let mut bytes = BytesMut::new();
         put_time(&mut bytes, log_time);
         match self {
@@ -498,13 +498,16 @@ mod tests {
         ];
         for request in all {
             for protocol in [BY_NAME_SINCE - 1, BY_NAME_SINCE] {
-                assert_eq!(PeerRequest::decode(request.encode_for(protocol, None)).unwrap(), request);
+                assert_eq!(
+                    PeerRequest::decode(request.encode_for_protocol(protocol, None)).unwrap(),
+                    request
+                );
             }
         }
         let stale_read = PeerRequest::StaleRead(ShardQuery::Portfolio);
         assert!(is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode()));
-        assert!(!is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode_for(BY_NAME_SINCE, None)));
-        let timed = take_time(PeerRequest::Plan.encode_for(0, Some(77)));
+        assert!(!is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode_for_protocol(BY_NAME_SINCE, None)));
+        let timed = take_time(PeerRequest::Plan.encode_for_protocol(0, Some(77)));
         assert_eq!((timed.0, PeerRequest::decode(timed.1).unwrap()), (Some(77), PeerRequest::Plan));
         let timed = take_time(encode_response_at(Some(78), &Err(ServeError::Busy)));
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));

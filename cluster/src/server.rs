@@ -19,7 +19,7 @@ use crate::node::cross_shard_driver::CrossShardDriver;
 use crate::node::health::{HealthProbeState, HostResources};
 use crate::node::identity::DataDirectoryIdentity;
 use crate::node::indexes::maintain_indexes;
-use crate::node::log_archive::Archiver;
+use crate::node::log_archive::LogArchiver;
 use crate::node::payer_texts::{RemittanceTextStore, catch_up};
 use crate::node::repair::{self, SnapshotFetcher};
 use crate::node::router::ShardRouter;
@@ -35,10 +35,12 @@ use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::{ShardMachine, read_meta, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{
-    ClusterId, Credentials, Links, Listener, ListenerHandle, NodeId, PeerVersions, Release, Security,
+    ClusterId, Credentials, LinkPool, ListenerHandle, NodeId, PeerListener, PeerVersions, ReleaseVersions,
+    SecurityMode,
 };
 use fen_raft::{
-    GroupContext, GroupId, Groups, Inbox, LogWriter, Members, Peer, ReplicationGroup, SnapshotMark,
+    GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
+    SnapshotMark,
 };
 use fen_store::disk_space::DiskSpace;
 use futures_util::future::BoxFuture;
@@ -58,7 +60,7 @@ pub struct Node {
     stale: watch::Receiver<Option<String>>,
     /// The free space on the node's disk, as seen by the log.
     disk_space: DiskSpace,
-    release: Release,
+    release: ReleaseVersions,
     changes: watch::Receiver<Arc<Directory>>,
     settings: watch::Sender<Config>,
     client_listener: Option<GatewayListener>,
@@ -88,9 +90,9 @@ struct ShardStarter {
     config: Config,
     environment: NodeEnvironment,
     log_writer: LogWriter,
-    links: Links,
-    inbox: Inbox,
-    groups: Groups,
+    links: LinkPool,
+    inbox: SnapshotInbox,
+    groups: GroupRegistry,
     router: ShardRouter,
 }
 
@@ -98,14 +100,14 @@ impl Node {
     /// Starts a node from its configuration and recovers its persisted state.
     pub async fn start(config: Config) -> Result<Self, NodeError> {
         let environment = NodeEnvironment::from_host_machine(&config)?;
-        Self::start_in(environment, config).await
+        Self::start_in_environment(environment, config).await
     }
 
     /// Starts a node in the given environment.
     ///
     /// The future is boxed, as in [`Self::stop`]; otherwise the entire node would be compiled again in every
     /// program that starts one.
-    pub fn start_in(
+    pub fn start_in_environment(
         environment: NodeEnvironment,
         config: Config,
     ) -> BoxFuture<'static, Result<Self, NodeError>> {
@@ -124,7 +126,7 @@ impl Node {
                 "the data directory holds a partially restored backup: run fen cluster restore again";
             return Err(NodeError::Data(reason.to_owned()));
         }
-        let security = credentials.clone().map_or(Security::Plain, Security::Mutual);
+        let security = credentials.clone().map_or(SecurityMode::Plain, SecurityMode::Mutual);
         let log_writer = open_log(&environment, &config, cluster).await?;
         let (failed, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
         let records = Arc::new(DiskIdentityRecords::new(
@@ -134,7 +136,7 @@ impl Node {
         let peer_versions = PeerVersions::new(environment.release)
             .with_identity(records.incarnation())
             .with_disk_history(records.clone());
-        let links = Links::over(environment.wire.clone(), cluster, node, security.clone())
+        let links = LinkPool::with_transport(environment.wire.clone(), cluster, node, security.clone())
             .with_peer_versions(peer_versions.clone());
         let (machine, changes) =
             DirectoryMachine::open(environment.disk.clone(), Path::new(directory::DIRECTORY_STATE_DIR))?;
@@ -145,16 +147,20 @@ impl Node {
         router
             .texts
             .get_or_init(|| RemittanceTextStore::new(environment.disk.clone(), environment.executor.clone()));
-        let inbox =
-            Inbox::new(environment.disk.clone(), Path::new("incoming"), environment.executor.clone())?;
-        let groups = Groups::new(inbox.clone(), Arc::new(router.clone()));
+        let inbox = SnapshotInbox::new(
+            environment.disk.clone(),
+            Path::new("incoming"),
+            environment.executor.clone(),
+        )?;
+        let groups = GroupRegistry::new(inbox.clone(), Arc::new(router.clone()));
         // Shards take their timestamps from the clock that is compared with the peers' clocks.
         let environment = NodeEnvironment { clock: Arc::new(router.clocks().clone()), ..environment };
         let machine = machine.with_log_time(router.clocks().log_time().clone());
         let builder = ShardStarter { config, environment, log_writer, links, inbox, groups, router };
         let (wire, address) = (&*builder.environment.wire, builder.config.peer_address);
-        let listener =
-            Listener::bind_on(wire, address, cluster, node, security).await?.with_versions(peer_versions);
+        let listener = PeerListener::bind_with_transport(wire, address, cluster, node, security)
+            .await?
+            .with_versions(peer_versions);
         let peer_listener = builder.start_directory(machine, listener).await?;
         let machine = match builder.environment.listener {
             ClientListener::Network => {
@@ -162,12 +168,12 @@ impl Node {
             }
             ClientListener::InProcess => None,
         };
-        let (archiver, access) = (builder.archiver(cluster), builder.access(node)?);
+        let (archiver, access) = (builder.build_archiver(cluster), builder.build_node_access(node)?);
         let context = Arc::new(NodeContext {
             node,
             router: builder.router.clone(),
             cluster: format!("{:032x}", cluster.0),
-            health: HealthProbeState::of(machine),
+            health: HealthProbeState::from_host_resources(machine),
             archiver: archiver.clone(),
             access,
             logins: Arc::default(),
@@ -177,7 +183,7 @@ impl Node {
             restart: tokio::sync::Notify::new(),
             config_file: OnceLock::new(),
         });
-        context.router.recent_activity().attach(&context);
+        context.router.recent_activity().attach_context(&context);
         let sites = standby::start(context.router.clone(), &builder.environment, cluster.0).await;
         let gateway = Gateway::new(context.clone());
         let client_listener = match builder.environment.listener {
@@ -239,7 +245,7 @@ impl Node {
 
     /// Applies a changed configuration: certificates and client limits. Returns the names of the settings
     /// that take effect only after a restart.
-    pub fn reload(&self, config: Config) -> Vec<&'static str> {
+    pub fn reload_config(&self, config: Config) -> Vec<&'static str> {
         let before = self.settings.borrow().clone();
         if let Some(client_listener) = &self.client_listener {
             client_listener.set_limits(&config.clients);
@@ -318,22 +324,22 @@ impl Node {
 
 impl ShardStarter {
     /// Creates the log archiver, if an archive is configured.
-    fn archiver(&self, cluster: ClusterId) -> Option<Archiver> {
+    fn build_archiver(&self, cluster: ClusterId) -> Option<LogArchiver> {
         let archive = self.config.archive.as_ref().zip(self.environment.archive.clone());
         archive.map(|(archive, disk)| {
             let (executor, data) = (self.environment.executor.clone(), self.config.data.clone());
-            Archiver::new(archive, (disk, executor), (cluster.0, data), self.router.clone())
+            LogArchiver::new(archive, (disk, executor), (cluster.0, data), self.router.clone())
         })
     }
 
     /// Creates the access control for this node's client listener.
-    fn access(&self, node: NodeId) -> Result<NodeAccess, NodeError> {
+    fn build_node_access(&self, node: NodeId) -> Result<NodeAccess, NodeError> {
         Ok(match self.environment.listener {
             ClientListener::Network => {
-                let audit_storage = (self.config.data.as_path(), self.config.audit.limits());
+                let audit_storage = (self.config.data.as_path(), self.config.audit.file_limits());
                 NodeAccess::open(node.0, audit_storage, self.config.security.tokens.as_ref())?
             }
-            ClientListener::InProcess => NodeAccess::internal(node.0),
+            ClientListener::InProcess => NodeAccess::for_internal_node(node.0),
         })
     }
 
@@ -354,11 +360,11 @@ impl ShardStarter {
     async fn start_directory(
         &self,
         machine: DirectoryMachine,
-        listener: Listener,
+        listener: PeerListener,
     ) -> Result<ListenerHandle, NodeError> {
         let directory = ReplicationGroup::start(&self.group_context(), GroupId::DIRECTORY, machine).await?;
         directory.set_election_enabled(false);
-        self.links.peer_versions().set_peers(self.router.directory().peers());
+        self.links.peer_versions().set_peers(self.router.directory().peer_identities());
         let peers = listener.serve(Arc::new(self.groups.clone()))?;
         if let Err(stale) = stale_disk::contact_peers(&self.links, &self.router).await {
             directory.stop().await;
@@ -370,29 +376,29 @@ impl ShardStarter {
         Ok(peers)
     }
 
-    fn fetcher(&self) -> SnapshotFetcher<'_> {
+    fn snapshot_fetcher(&self) -> SnapshotFetcher<'_> {
         SnapshotFetcher { router: &self.router, inbox: &self.inbox, executor: &self.environment.executor }
     }
 
     /// Watches the cluster directory, starting the shards assigned to this node and stopping those that are
     /// removed.
     async fn supervise_shards(self, mut changes: watch::Receiver<Arc<Directory>>) {
-        let mut failed = self.router.failures().changes();
+        let mut failed = self.router.failures().subscribe_to_failures();
         loop {
             let directory = changes.borrow_and_update().clone();
             self.links.peer_versions().activate_behaviour(directory.behaviour);
-            self.links.peer_versions().set_peers(directory.peers());
+            self.links.peer_versions().set_peers(directory.peer_identities());
             let is_assigned = |shard: &ShardEntry| shard.holders.contains(&self.config.node);
             for proposer in self.router.proposers() {
-                if !directory.shard(proposer.group().id()).is_some_and(is_assigned) {
+                if !directory.shard_entry(proposer.group().id()).is_some_and(is_assigned) {
                     self.stop_shard(&proposer).await;
                     tracing::info!(shard = proposer.group().id().0, "shard moved away from this node");
                 }
             }
             let mut retry_after = None;
-            for shard in directory.groups().filter(|shard| is_assigned(shard)) {
+            for shard in directory.all_shard_entries().filter(|shard| is_assigned(shard)) {
                 let failures = self.router.failures().for_shard(shard.group);
-                failures.set_skip_list(directory.skipped_in(shard.group));
+                failures.set_skip_list(directory.skipped_commands_of_shard(shard.group));
                 // The replica halted at a command that is now skipped, so reopen it from its checkpoint.
                 if failures.can_restart()
                     && let Some(proposer) = self.router.proposer(GroupId(shard.group))
@@ -462,11 +468,11 @@ impl ShardStarter {
         let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
         let (has_any, is_initialized) = {
             let store = shard_dir.open_checkpoint_store()?;
-            (store.generation() > 0, read_meta(store.header())?.position.is_some())
+            (store.generation_number() > 0, read_meta(store.header())?.position.is_some())
         };
         let (at_least, mark) = if self.makes_final_copy(shard, directory) {
             let peer = |node: &u64| {
-                let entry = directory.node(NodeId(*node))?;
+                let entry = directory.node_entry(NodeId(*node))?;
                 Some((NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
             let voters: Option<Members> = shard_split.copying_nodes().iter().map(peer).collect();
@@ -482,7 +488,7 @@ impl ShardStarter {
         }
         let groups = (GroupId(shard_split.parent), GroupId(shard.group));
         let start = CopyStart { mark, followed: shard_split.copied_at };
-        match self.fetcher().copy(groups, shard_dir, at_least, start).await {
+        match self.snapshot_fetcher().copy_shard_state(groups, shard_dir, at_least, start).await {
             Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
                 tracing::warn!(shard = shard.group, fault = %error, "cannot copy the parent shard's ledger yet");
@@ -518,28 +524,36 @@ impl ShardStarter {
             Err(error) if CorruptionError::is_corruption(&error) => {
                 tracing::error!(shard = shard.group, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
                 let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
-                let from = self.fetcher().restore_state(id, shard_dir, self.log_writer.purged(id)).await?;
+                let from = self
+                    .snapshot_fetcher()
+                    .restore_state(id, shard_dir, self.log_writer.last_purged_index(id))
+                    .await?;
                 tracing::warn!(shard = shard.group, %from, "shard ledger repaired");
                 self.environment.executor.run_blocking(open).await?
             }
             opened => opened,
         }?;
         let journal = machine.shard().journal().clone();
-        let repairer = repair::repairer(self.router.clone(), self.environment.executor.clone(), id, journal);
+        let repairer = repair::build_segment_repairer(
+            self.router.clone(),
+            self.environment.executor.clone(),
+            id,
+            journal,
+        );
         let log_time = self.router.clocks().log_time().clone();
         let machine = machine
-            .with_witness(self.environment.observer.clone())
+            .with_apply_observer(self.environment.observer.clone())
             .with_repairer(repairer)
             .with_log_time(log_time);
         let failures = self.router.failures().for_shard(shard.group);
         let machine = machine.with_failures(failures.clone());
-        let (next_expiry, board) = (machine.next_expiry(), machine.shared_outcome_board());
+        let (next_expiry, board) = (machine.next_expiry(), machine.shared_cross_shard_outcomes());
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
         self.groups.add(group.clone());
         let rank = shard.founders.iter().position(|founder| *founder == self.config.node);
         if let Some(rank) = rank.filter(|_| !shard.is_copy) {
             let address = |node: &u64| {
-                let entry = directory.node(NodeId(*node));
+                let entry = directory.node_entry(NodeId(*node));
                 entry.map(|entry| (NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
             let members: Members = shard.founders.iter().filter_map(address).collect();
@@ -553,7 +567,7 @@ impl ShardStarter {
             .with_failures(failures);
         self.router.start_serving_shard(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
-        tokio::spawn(repair::scrub(self.router.clone(), proposer.clone()));
+        tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, board);
         Ok(ShardStartOutcome::Yes)
     }
@@ -564,7 +578,7 @@ impl ShardStarter {
 async fn run_periodic_tasks(
     router: ShardRouter,
     config: Config,
-    archiver: Option<Archiver>,
+    archiver: Option<LogArchiver>,
     sampled_context: Option<Arc<NodeContext>>,
 ) {
     let reconciliation = async {
@@ -621,7 +635,7 @@ async fn open_log(
 /// others wait their turn in case it is down.
 async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Members, rank: usize) {
     let delay = BOOTSTRAP_STAGGER.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX));
-    let bootstrapped = group.wait_for(delay, |status| !status.voters.is_empty()).await;
+    let bootstrapped = group.wait_for_status(delay, |status| !status.voters.is_empty()).await;
     if bootstrapped.is_err()
         && let Err(error) = group.bootstrap(&members).await
     {

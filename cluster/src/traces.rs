@@ -49,9 +49,9 @@ fn link_to_parent(call: &Span, headers: &HeaderMap) {
     use opentelemetry::propagation::Extractor;
     use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 
-    struct Headers<'a>(&'a HeaderMap);
+    struct TraceHeaderExtractor<'a>(&'a HeaderMap);
 
-    impl Extractor for Headers<'_> {
+    impl Extractor for TraceHeaderExtractor<'_> {
         fn get(&self, name: &str) -> Option<&str> {
             self.0.get(name).and_then(|value| value.to_str().ok())
         }
@@ -62,7 +62,7 @@ fn link_to_parent(call: &Span, headers: &HeaderMap) {
 
     if !call.is_disabled() {
         let parent = opentelemetry::global::get_text_map_propagator(|propagator| {
-            propagator.extract(&Headers(headers))
+            propagator.extract(&TraceHeaderExtractor(headers))
         });
         // Setting the parent fails harmlessly if no span collector is installed.
         let _result = call.set_parent(parent);

@@ -80,7 +80,7 @@ async fn proposals(client: &Client) -> Vec<Proposal> {
 }
 
 async fn approve(client: &Client, proposal: &Proposal) -> Result<String, String> {
-    let request = AccessControlRequest::Release { id: proposal.id, hash: proposal.hash() };
+    let request = AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() };
     let reply = access_request(client, request).await?;
     let AccessReply::Done { text } = reply else { panic!("{reply:?}") };
     Ok(text)

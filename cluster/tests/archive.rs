@@ -89,7 +89,7 @@ async fn assert_consistent(client: &Client) {
 }
 
 async fn bootstrap(archive: &Path) -> TestCluster {
-    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(archive) };
+    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(archive) };
     let archived = |configs: &mut [Config]| {
         for config in configs {
             config.archive = Some(archive.clone());

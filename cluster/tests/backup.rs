@@ -237,7 +237,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     let (key, newer, newest) = ("5a".repeat(32), "6b".repeat(32), "7c".repeat(32));
     let encrypted_with = |keys: &[&str]| {
         let keys = backup::Keys::read(&keys.join("\n")).unwrap();
-        backup::BackupDirectory::from(directory.path()).with_keys(Some(keys))
+        backup::BackupDirectory::from(directory.path()).with_encryption_keys(Some(keys))
     };
     let encrypted = || encrypted_with(&[&key]);
     let (_, progress) =

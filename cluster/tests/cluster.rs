@@ -416,7 +416,7 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
     test_cluster.start(victim).await;
     let (_, hash) = parse_file_name(name.to_str().unwrap()).unwrap();
     let repaired = async {
-        while SegmentHash::of(&std::fs::read(&segment).unwrap_or_default()) != hash {
+        while SegmentHash::compute(&std::fs::read(&segment).unwrap_or_default()) != hash {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };

@@ -14,7 +14,7 @@ use fen_customers::{
     CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKey,
     SealedEntry,
 };
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use futures_util::future::join_all;
 use std::fs;
 use std::path::Path;
@@ -59,8 +59,9 @@ fn store_payment_description(file: &dyn CustomerFile, payer: u64) {
 
 /// Returns the customers from 1 to 40 that a search finds, after checking that lookups agree.
 fn searchable_customers(file: &dyn CustomerFile) -> Vec<u64> {
-    let found: Vec<u64> = file.find("wang", 100).unwrap().iter().map(|found| found.customer).collect();
-    let names = file.names(&(1..=40).collect::<Vec<_>>()).unwrap();
+    let found: Vec<u64> =
+        file.find_by_name("wang", 100).unwrap().iter().map(|found| found.customer).collect();
+    let names = file.lookup_names(&(1..=40).collect::<Vec<_>>()).unwrap();
     assert!(found.iter().all(|customer| names[customer] == format!("Wang {customer}")), "{names:?}");
     found
 }
@@ -111,14 +112,14 @@ async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
             let fields = [DetailField::Address, DetailField::Email, DetailField::Notes];
             (customer, fields.into_iter().fold(details, |details, field| details.with(field, &text)))
         };
-        file.change(customers_with_names(1..=200).into_iter().map(fill).collect()).unwrap();
+        file.upsert_customers(customers_with_names(1..=200).into_iter().map(fill).collect()).unwrap();
         // This request is small, but the records that it rewrites have 1.2 MB.
-        file.change(
+        file.upsert_customers(
             (1..=200).map(|customer| details_with_field(customer, DetailField::Phone, "555")).collect(),
         )
         .unwrap();
         for customer in 1..=200 {
-            let details = file.details(customer).unwrap().unwrap();
+            let details = file.lookup_details(customer).unwrap().unwrap();
             assert_eq!(
                 [DetailField::Phone, DetailField::Notes].map(|field| details.get(field)),
                 ["555", &text]
@@ -132,7 +133,7 @@ async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
 async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     let mut cluster = TestCluster::bootstrap(1, None).await;
     let key = with_customer_file(&cluster, 0, |file| {
-        file.change(customers_with_names(1..=20)).unwrap();
+        file.upsert_customers(customers_with_names(1..=20)).unwrap();
         store_payment_description(file, 1);
         store_payment_description(file, 2);
         key_of(file, 2)
@@ -144,8 +145,8 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     .await;
     cluster.stop(2).await;
     let lagging = with_customer_file(&cluster, 0, |file| {
-        file.change(customers_with_names(21..=40)).unwrap();
-        file.change(vec![details_with_field(1, DetailField::Address, "New Street")]).unwrap();
+        file.upsert_customers(customers_with_names(21..=40)).unwrap();
+        file.upsert_customers(vec![details_with_field(1, DetailField::Address, "New Street")]).unwrap();
         file.erase(2).unwrap()
     });
     assert_eq!(lagging.await.len(), 1, "the stopped node is reported");
@@ -153,14 +154,14 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
 
     cluster.start(2).await;
     let revived = with_customer_file(&cluster, 2, |file| {
-        file.change(vec![details_with_field(2, DetailField::Phone, "222")])
+        file.upsert_customers(vec![details_with_field(2, DetailField::Phone, "222")])
     })
     .await;
     assert!(revived.unwrap_err().to_string().contains("customer 2 has no name"));
     let fields = [DetailField::Phone, DetailField::Email, DetailField::Notes];
     let edit = |index: usize| {
         with_customer_file(&cluster, index, move |file| {
-            file.change(vec![details_with_field(1, fields[index], "x")]).unwrap()
+            file.upsert_customers(vec![details_with_field(1, fields[index], "x")]).unwrap()
         })
     };
     join_all((0..3).map(edit)).await;
@@ -178,10 +179,10 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
         cluster.start(index).await;
     }
     with_customer_file(&cluster, 2, move |file| {
-        let details = file.details(1).unwrap().unwrap();
+        let details = file.lookup_details(1).unwrap().unwrap();
         assert_eq!(fields.map(|field| details.get(field)), ["x"; 3]);
         assert_eq!(details.get(DetailField::Address), "New Street");
-        assert_eq!(file.details(2).unwrap(), None);
+        assert_eq!(file.lookup_details(2).unwrap(), None);
     })
     .await;
     wait_until("both shards respond", async || {
@@ -194,7 +195,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
             searchable_customers(file),
             (1..=40).filter(|customer| *customer != 2).collect::<Vec<_>>()
         );
-        assert_eq!(file.purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
+        assert_eq!(file.lookup_payment_purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
     })
     .await;
     let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data, b"New Street"));
@@ -207,12 +208,12 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
             .await;
     cluster.stop(2).await;
-    cluster.releases[2] = Release { behaviour: 5, ..Release::CURRENT };
+    cluster.releases[2] = ReleaseVersions { behaviour: 5, ..ReleaseVersions::CURRENT };
     cluster.start(2).await;
     init(&cluster, 2).await;
     cluster.client.upgrade(Some(5)).await.unwrap();
     let key = with_customer_file(&cluster, 0, |file| {
-        file.change(customers_with_names(1..=10)).unwrap();
+        file.upsert_customers(customers_with_names(1..=10)).unwrap();
         store_payment_description(file, 1);
         store_payment_description(file, 2);
         key_of(file, 2)
@@ -227,11 +228,11 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
         local.execute(CustomerRequest::Change(customers_with_names([11]))),
         Ok(CustomerReply::Done { .. })
     ));
-    cluster.releases[2] = Release::CURRENT;
+    cluster.releases[2] = ReleaseVersions::CURRENT;
     cluster.start(2).await;
     wait_until("the upgrade is accepted", async || cluster.client.upgrade(None).await.is_ok()).await;
     with_customer_file(&cluster, 2, |file| {
-        file.change(vec![details_with_field(3, DetailField::Phone, "333")]).unwrap()
+        file.upsert_customers(vec![details_with_field(3, DetailField::Phone, "333")]).unwrap()
     })
     .await;
     wait_until("the local files are destroyed", async || {
@@ -240,8 +241,8 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
     .await;
     with_customer_file(&cluster, 2, |file| {
         assert_eq!(searchable_customers(file), [1, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
-        assert_eq!(file.details(3).unwrap().unwrap().get(DetailField::Phone), "333");
-        assert_eq!(file.purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
+        assert_eq!(file.lookup_details(3).unwrap().unwrap().get(DetailField::Phone), "333");
+        assert_eq!(file.lookup_payment_purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
     })
     .await;
 }
@@ -265,13 +266,14 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     let primary =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
             for config in configs {
-                config.archive = Some(ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(&archive) });
+                config.archive =
+                    Some(ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(&archive) });
             }
         })
         .await;
     init(&primary, 1).await;
     let key = with_customer_file(&primary, 0, |file| {
-        file.change(customers_with_names(1..=3)).map(|_| key_of(file, 2)).unwrap()
+        file.upsert_customers(customers_with_names(1..=3)).map(|_| key_of(file, 2)).unwrap()
     })
     .await;
     backup::take_backup(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
@@ -282,7 +284,8 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
             .unwrap();
     })
     .await;
-    let rejected = with_customer_file(&north, 0, |file| file.change(customers_with_names([9]))).await;
+    let rejected =
+        with_customer_file(&north, 0, |file| file.upsert_customers(customers_with_names([9]))).await;
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
     wait_until("the standby has the key", async || north.configs.iter().all(|config| has_key(config, &key)))
         .await;
@@ -295,7 +298,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     let backup_dirs = dirs.clone();
     with_customer_file(&primary, 0, move |file| {
         file.erase(2).unwrap();
-        file.change(customers_with_names([4])).unwrap();
+        file.upsert_customers(customers_with_names([4])).unwrap();
         assert_eq!(back_up(file, &backup_dirs, 30).unwrap().customers, 3);
     })
     .await;
@@ -306,7 +309,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
         with_customer_file(&north, 0, searchable_customers).await == [1, 3, 4]
     })
     .await;
-    with_customer_file(&north, 0, |file| file.change(customers_with_names([9])).unwrap()).await;
+    with_customer_file(&north, 0, |file| file.upsert_customers(customers_with_names([9])).unwrap()).await;
     wait_until("the key is destroyed on the standby and in the archive", async || {
         !north.configs.iter().any(|config| has_key(config, &key)) && !any_file_contains(&archive, &key)
     })

@@ -28,7 +28,7 @@ pub(crate) fn ids_homed_on_shard(
 ) -> impl Iterator<Item = u128> + use<> {
     let directory = cluster.nodes.iter().flatten().next().unwrap().context().router.directory();
     (first..u128::MAX).filter(move |id| {
-        matches!(home(AccountId::new(*id)), Home::Slot(slot) if directory.shard_of(slot) == Some(GroupId(shard)))
+        matches!(home(AccountId::new(*id)), Home::Slot(slot) if directory.shard_of_slot(slot) == Some(GroupId(shard)))
     })
 }
 

@@ -9,7 +9,7 @@ use fen_book::AccountId;
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::peer_request::PeerRequest;
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::GroupId;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -86,7 +86,7 @@ async fn wait_for_reconciler(cluster: &TestCluster, shards: usize) {
         let is_done = |directory: &fen_cluster::directory::Directory| {
             directory.shards.len() == shards
                 && directory.shard_split.is_none()
-                && directory.shards.iter().all(|shard| shard.behaviour == Release::CURRENT.behaviour)
+                && directory.shards.iter().all(|shard| shard.behaviour == ReleaseVersions::CURRENT.behaviour)
         };
         assert!(node.context().router.wait_for_directory(is_done, deadline).await);
     }
@@ -105,7 +105,8 @@ async fn write_orphan_forwarding_record(cluster: &TestCluster, home: u32, loan: 
     body.put_slice(&[0; 10]);
     let request = PeerRequest::Submit(PackedCommand { kind: 330, body: Bytes::from(body) });
     let context = cluster.nodes[0].as_ref().unwrap().context();
-    let response = context.router.request(GroupId(home), &request, Instant::now() + TIMEOUT).await.unwrap();
+    let response =
+        context.router.request_from_leader(GroupId(home), &request, Instant::now() + TIMEOUT).await.unwrap();
     assert_eq!(response.bytes.last(), Some(&1), "the home shard has a forwarding record");
 }
 
@@ -147,7 +148,7 @@ async fn records_are_written_by_the_upgrade_and_follow_a_split() {
     let mut cluster =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
             .await;
-    restart_all(&mut cluster, Release { behaviour: 5, ..Release::CURRENT }).await;
+    restart_all(&mut cluster, ReleaseVersions { behaviour: 5, ..ReleaseVersions::CURRENT }).await;
     let nodes = cluster.configs.iter().map(|config| wire::Node {
         id: config.node,
         peer_address: config.peer_address.to_string(),
@@ -158,7 +159,7 @@ async fn records_are_written_by_the_upgrade_and_follow_a_split() {
     let created = create_objects(&cluster, 0).await;
     assert!(created.iter().all(|status| status == "created"), "{created:?}");
 
-    restart_all(&mut cluster, Release::CURRENT).await;
+    restart_all(&mut cluster, ReleaseVersions::CURRENT).await;
     let deadline = Instant::now() + TIMEOUT;
     while let Err(error) = cluster.client.upgrade(None).await {
         assert!(Instant::now() < deadline, "{error}");
@@ -179,7 +180,7 @@ async fn records_are_written_by_the_upgrade_and_follow_a_split() {
     }
 }
 
-async fn restart_all(cluster: &mut TestCluster, release: Release) {
+async fn restart_all(cluster: &mut TestCluster, release: ReleaseVersions) {
     for index in 0..3 {
         cluster.stop(index).await;
         cluster.releases[index] = release;

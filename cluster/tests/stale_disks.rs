@@ -22,7 +22,7 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     let leader = cluster.leader_of(1).unwrap();
     let (stale, offline) = ((leader + 1) % 3, (leader + 2) % 3);
     // Take the image while the node runs, like a virtual machine snapshot.
-    let image = Arc::new(cluster.disks[stale].image());
+    let image = Arc::new(cluster.disks[stale].durable_copy());
     cluster.stop(offline).await;
     assert_eq!(post(&cluster.client, pay(1, BANK, anna, 100)).await, CreateTransferStatus::Created);
     let newest = cluster.disks[stale].clone();

@@ -37,7 +37,7 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
 
 /// Bootstraps a primary site that archives its logs every second.
 async fn primary_site(archive: &Path) -> TestCluster {
-    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(archive) };
+    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(archive) };
     let test_cluster =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
             for config in configs {

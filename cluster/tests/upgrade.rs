@@ -8,7 +8,7 @@ use crate::test_cluster;
 use fen_api::Client;
 use fen_book::CreateTransferStatus as Status;
 use fen_cluster::{Config, Node, NodeEnvironment, NodeResourceLimits, backup};
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -53,7 +53,7 @@ async fn assert_old_release_fails(config: &Config) {
     wait_until("timed out waiting for the old release to reject the data", async || {
         // The previous node may not have released all its resources yet.
         let Ok(environment) = NodeEnvironment::from_host_machine(config) else { return false };
-        let reason = match Node::start_in(environment, config.clone()).await {
+        let reason = match Node::start_in_environment(environment, config.clone()).await {
             Err(error) => error.to_string(),
             Ok(node) => node.wait_for_fatal_error().await,
         };
@@ -82,15 +82,15 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     let mut started = None;
     wait_until("timed out waiting for the next release to start from the backup", async || {
         let Ok(environment) = NodeEnvironment::from_host_machine(&config) else { return false };
-        let environment = NodeEnvironment { release: Release::NEXT, ..environment };
-        started = Node::start_in(environment, config.clone()).await.ok();
+        let environment = NodeEnvironment { release: ReleaseVersions::NEXT_RELEASE, ..environment };
+        started = Node::start_in_environment(environment, config.clone()).await.ok();
         started.is_some()
     })
     .await;
     let node = started.unwrap();
     let client = Client::new(&[node.client_address().unwrap().to_string()], CLIENT_OPTIONS).unwrap();
     assert_verifies(&client).await;
-    assert_eq!(client.status().await.unwrap().behaviour, u32::from(Release::NEXT.behaviour));
+    assert_eq!(client.status().await.unwrap().behaviour, u32::from(ReleaseVersions::NEXT_RELEASE.behaviour));
     node.stop().await;
 }
 
@@ -101,7 +101,7 @@ async fn new_cluster_starts_on_the_newest_behaviour() {
     let directories = test_cluster.nodes.iter().flatten().map(|node| node.context().router.directory());
     let oldest =
         directories.filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour).min());
-    assert_eq!(oldest.max(), Some(Release::CURRENT.behaviour));
+    assert_eq!(oldest.max(), Some(ReleaseVersions::CURRENT.behaviour));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -118,10 +118,10 @@ async fn rolling_upgrade_activates_new_behaviour() {
     }
     let (stop, paid) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let payer = tokio::spawn(send_payments(test_cluster.client.clone(), stop.clone(), paid.clone()));
-    let next = Release::NEXT.behaviour;
+    let next = ReleaseVersions::NEXT_RELEASE.behaviour;
     for index in 0..3 {
         test_cluster.stop(index).await;
-        test_cluster.releases[index] = Release::NEXT;
+        test_cluster.releases[index] = ReleaseVersions::NEXT_RELEASE;
         test_cluster.start(index).await;
         let target = paid.load(Ordering::Relaxed) + 20;
         wait_until("timed out waiting for payments to resume", async || {
@@ -137,7 +137,10 @@ async fn rolling_upgrade_activates_new_behaviour() {
             .await;
         }
     }
-    assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(Release::CURRENT.behaviour));
+    assert_eq!(
+        test_cluster.client.status().await.unwrap().behaviour,
+        u32::from(ReleaseVersions::CURRENT.behaviour)
+    );
     let unknown = test_cluster.client.upgrade(Some(next + 1)).await.unwrap_err().to_string();
     assert!(unknown.contains("not supported by all nodes"), "{unknown}");
     wait_until("timed out waiting for all nodes to support the version", async || {
@@ -203,7 +206,7 @@ async fn mixed_release_nodes_serve_each_others_queries() {
     assert_eq!(post(&test_cluster.client, pay(1, BANK, customer(1), 700)).await, Status::Created);
     assert_eq!(post(&test_cluster.client, pay(2, customer(1), customer(2), 200)).await, Status::Created);
     test_cluster.stop(0).await;
-    test_cluster.releases[0] = Release { protocol: 3, ..Release::CURRENT };
+    test_cluster.releases[0] = ReleaseVersions { protocol: 3, ..ReleaseVersions::CURRENT };
     test_cluster.start(0).await;
     // Each node queries all replicas of both shards, and their leaders.
     for config in &test_cluster.configs {

@@ -155,7 +155,7 @@ fn sealed_caller(
 
 /// Finds the caller who opened an account, as far as the book knows. An account is not a journal record, so
 /// its opener is the last caller named before its timestamp. Later records may have an earlier timestamp.
-fn opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> CallerLookup {
+fn find_account_opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> CallerLookup {
     let (Some(since), tail_start) = (callers.since, book.tail_start()) else { return CallerLookup::Unknown };
     let tail_is_complete = tail_start == RecordNumber::default();
     match book.tail_number_at_timestamp(timestamp).or_else(|| tail_is_complete.then_some(tail_start)) {
@@ -177,7 +177,7 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
         let look_up = |id: &AccountId| {
             let account =
                 book.account(*id).filter(|account| !account.flags.contains(AccountFlags::IMPORTED))?;
-            Some((account.timestamp, opener(book, &callers, account.timestamp)))
+            Some((account.timestamp, find_account_opener(book, &callers, account.timestamp)))
         };
         (requested_ids.iter().map(look_up).collect::<Vec<_>>(), callers.clone())
     })?;
@@ -250,7 +250,7 @@ fn search_sealed(
 ) -> LedgerResult<Option<String>> {
     let Some(since) = callers.since else { return Ok(None) };
     let mut error = None;
-    let records = journal.records(since).below(number).rev();
+    let records = journal.records_from(since).ending_before(number).rev();
     let readable = records.map_while(|found| found.map_err(|cause| error = Some(cause)).ok());
     let name = caller_before(readable.map(|found| found.record), timestamp);
     match (name, error) {

@@ -7,9 +7,9 @@
 
 use crate::checkpoint::CheckpointWork;
 use crate::error::{LedgerError, LedgerResult};
-use crate::log::{Logged, send_reply};
-use crate::notification::Notification;
-use crate::recovery::{Rebuilt, Recoverer};
+use crate::log::{LoggedSubmission, send_reply};
+use crate::notification::ApplyNotification;
+use crate::recovery::{RebuiltShard, Recoverer};
 use crate::shard::{CheckpointHeader, Shard};
 use crate::stop::panic_message;
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, select};
@@ -43,10 +43,10 @@ const CLOSING_CHECKPOINT_DIVISOR: u64 = 8;
 pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;
 
 /// The state owned by the apply thread.
-pub(crate) struct Apply {
+pub(crate) struct ApplyThread {
     pub(crate) shard: Shard,
     pub(crate) reads: Receiver<ReadRequest>,
-    pub(crate) notifications: Receiver<Notification>,
+    pub(crate) notifications: Receiver<ApplyNotification>,
     pub(crate) to_seal: Sender<Arc<Chunk>>,
     /// Reports a shortage while the seal thread is blocked on a full disk.
     pub(crate) disk_space: DiskSpace,
@@ -56,14 +56,14 @@ pub(crate) struct Apply {
     pub(crate) next_expiry: Arc<AtomicU64>,
     /// The number of bytes logged since the last checkpoint that triggers the next one.
     pub(crate) checkpoint_bytes: u64,
-    pub(crate) progress: Progress,
+    pub(crate) progress: ApplyProgress,
     /// Rebuilds the shard after a command has failed.
     pub(crate) recoverer: Recoverer,
 }
 
 /// The progress of the apply thread.
 #[derive(Default)]
-pub(crate) struct Progress {
+pub(crate) struct ApplyProgress {
     /// The bytes that a restart would replay, excluding those covered by a running checkpoint.
     bytes_since_checkpoint: u64,
     /// The segment of the last applied entry, or the log's last segment at opening.
@@ -79,11 +79,11 @@ pub(crate) struct Progress {
     /// The number of chunks that the seal thread has not finished yet.
     sealing: usize,
     /// The entries waiting to be applied. `applying` is the current one.
-    waiting: VecDeque<Logged>,
-    applying: Option<Logged>,
+    waiting: VecDeque<LoggedSubmission>,
+    applying: Option<LoggedSubmission>,
 }
 
-impl Progress {
+impl ApplyProgress {
     /// Returns the initial progress after a restart that replayed `replayed_bytes` of commands, up to
     /// `segment`.
     pub(crate) fn after_replay(replayed_bytes: u64, segment: SegmentNumber) -> Self {
@@ -92,11 +92,11 @@ impl Progress {
     }
 }
 
-impl Apply {
+impl ApplyThread {
     /// Runs until the log thread has exited and all of its entries are applied.
-    pub(crate) fn run(mut self, durable: &Receiver<Vec<Logged>>) {
+    pub(crate) fn run(mut self, durable: &Receiver<Vec<LoggedSubmission>>) {
         self.publish_expiry();
-        while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.work(durable))) {
+        while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run_apply_loop(durable))) {
             self.recover_from_panic(panic);
         }
         self.close();
@@ -122,11 +122,11 @@ impl Apply {
         }
     }
 
-    fn work(&mut self, durable: &Receiver<Vec<Logged>>) {
+    fn run_apply_loop(&mut self, durable: &Receiver<Vec<LoggedSubmission>>) {
         self.apply_waiting();
         loop {
             // While a checkpoint runs, copy its pages between commits as fast as they can be written.
-            self.retire();
+            self.advance_retirement();
             let has_work = self.progress.pages_are_pending || self.progress.is_retiring;
             let idle = if has_work { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
             if self.progress.pages_are_pending && !self.to_checkpoint.is_full() {
@@ -166,14 +166,14 @@ impl Apply {
         }
     }
 
-    fn handle_notification(&mut self, notification: Option<Notification>) {
+    fn handle_notification(&mut self, notification: Option<ApplyNotification>) {
         match notification {
-            Some(Notification::ChunkSealed(number)) => {
+            Some(ApplyNotification::ChunkSealed(number)) => {
                 self.progress.sealing -= 1;
                 self.shard.chunk_is_sealed(number);
                 self.seal();
             }
-            Some(Notification::CheckpointDone(durable)) => {
+            Some(ApplyNotification::CheckpointDone(durable)) => {
                 self.progress.checkpoint_is_running = false;
                 if let Some(generation) = durable.filter(|_| self.progress.fatal_error.is_none()) {
                     self.shard.attach_checkpoint(generation);
@@ -183,7 +183,7 @@ impl Apply {
                 // time.
                 self.begin_checkpoint_if_due();
             }
-            Some(Notification::StorageFailed(error)) => self.progress.fatal_error = Some(error),
+            Some(ApplyNotification::StorageFailed(error)) => self.progress.fatal_error = Some(error),
             None => {}
         }
     }
@@ -235,8 +235,9 @@ impl Apply {
     fn recover_from_panic(&mut self, panic: Box<dyn Any + Send>) {
         let Some(failed) = self.progress.applying.take() else { resume_unwind(panic) };
         tracing::error!("log entry {} failed: {}", failed.index, panic_message(&*panic));
-        let rebuilt = self.drain_background_work().and_then(|()| self.recoverer.rebuild(failed.index));
-        let Rebuilt { shard, reply, replayed_bytes, unsealed } = match rebuilt {
+        let rebuilt =
+            self.drain_background_work().and_then(|()| self.recoverer.rebuild_through_entry(failed.index));
+        let RebuiltShard { shard, reply, replayed_bytes, unsealed } = match rebuilt {
             Ok(rebuilt) => rebuilt,
             Err(error) => {
                 send_reply(failed.submission.reply, Err(error.clone()));
@@ -264,9 +265,9 @@ impl Apply {
                 return Ok(());
             }
             match self.notifications.recv_timeout(SEAL_TIMEOUT) {
-                Ok(Notification::ChunkSealed(_)) => self.progress.sealing -= 1,
-                Ok(Notification::CheckpointDone(_)) => self.progress.checkpoint_is_running = false,
-                Ok(Notification::StorageFailed(error)) => return Err(error),
+                Ok(ApplyNotification::ChunkSealed(_)) => self.progress.sealing -= 1,
+                Ok(ApplyNotification::CheckpointDone(_)) => self.progress.checkpoint_is_running = false,
+                Ok(ApplyNotification::StorageFailed(error)) => return Err(error),
                 Err(_timeout) if self.disk_space.is_closing() => {
                     return Err(LedgerError::Stopped(Arc::from("the ledger is closing: open it again")));
                 }
@@ -281,7 +282,7 @@ impl Apply {
     }
 
     /// Takes one step of retirement, or several if a checkpoint is waiting, and starts it after the last one.
-    fn retire(&mut self) {
+    fn advance_retirement(&mut self) {
         if !self.progress.is_retiring {
             return;
         }

@@ -9,7 +9,7 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
-use crate::statement::{Bound, bound};
+use crate::statement::{PeriodBound, bound_at_timestamp};
 use fen_book::accounts::client_view;
 use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Timestamp};
 use fen_store::journal::PastBalances;
@@ -51,7 +51,7 @@ impl AsOf<'_> {
 }
 
 /// Returns the last timestamp of a day, or the maximum for today and future days.
-fn close_of(book: &Book, date: BusinessDate) -> Timestamp {
+fn last_timestamp_of_day(book: &Book, date: BusinessDate) -> Timestamp {
     let day = Day::from_number(date.get()).unwrap_or(Day::MAX);
     book.loans().days().close_of(day, book.clock()).unwrap_or(Timestamp::MAX)
 }
@@ -84,16 +84,21 @@ pub fn read_as_of<T: Send + 'static>(
 ) -> LedgerResult<T> {
     let corrupt = |error| LedgerError::Damaged(error_message(&error));
     let (close, bound, mut sealed, accounts) = history.look(move |book| {
-        let close = close_of(book, date);
-        (close, bound(book, next_timestamp(close)), segment_of(book.tail_start()), book.accounts().len())
+        let close = last_timestamp_of_day(book, date);
+        (
+            close,
+            bound_at_timestamp(book, next_timestamp(close)),
+            segment_of(book.tail_start()),
+            book.accounts().len(),
+        )
     })?;
     let tail_start = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
     let number = match (bound, history.journal()) {
-        (Bound::Number(number), _) => number,
-        (Bound::Timestamp(timestamp), Some(journal)) => {
+        (PeriodBound::Number(number), _) => number,
+        (PeriodBound::Timestamp(timestamp), Some(journal)) => {
             journal.number_at_timestamp(timestamp).map_err(corrupt)?.min(tail_start)
         }
-        (Bound::Timestamp(_), None) => RecordNumber::ZERO,
+        (PeriodBound::Timestamp(_), None) => RecordNumber::ZERO,
     };
     let reader = Arc::new(reader);
     let (mut past_balances, mut from) = (PastBalances::default(), number);

@@ -51,7 +51,7 @@ pub(crate) fn audit_loan_batch(book: &Book, first: u32) -> Vec<String> {
 
 /// Audits a book that holds its entire journal, without refolding its loans.
 pub(crate) fn audit_book(book: &Book) -> Audit {
-    Recount::default().tail(book)
+    BalanceRecount::default().add_tail_and_compare(book)
 }
 
 /// Recomputes balances from the journal, record by record, oldest first.
@@ -60,7 +60,7 @@ pub(crate) fn audit_book(book: &Book) -> Audit {
 /// stores for its accounts. Corruption therefore excludes only the accounts whose last entries are in the
 /// unreadable part.
 #[derive(Clone, Default)]
-struct Recount {
+struct BalanceRecount {
     /// The chunks that could not be read completely.
     lost: BTreeSet<u32>,
     /// The accounts that a record changed by an amount known only from a lost record.
@@ -125,7 +125,7 @@ impl Audit {
     }
 }
 
-impl Recount {
+impl BalanceRecount {
     fn record_error(&mut self, message: String) {
         self.audit.record_error(message);
     }
@@ -149,8 +149,9 @@ impl Recount {
         self.mark_lost(next, number);
         if is_new && !self.lost.is_empty() {
             let openings = journal.segment(chunk_of(number));
-            let loaded = openings
-                .and_then(|segment| segment.openings(&mut |slot, opening| self.resume_from(slot, opening)));
+            let loaded = openings.and_then(|segment| {
+                segment.for_each_opening_balance(&mut |slot, opening| self.resume_from(slot, opening))
+            });
             if let Err(error) = loaded {
                 self.record_error(error.to_string());
             }
@@ -177,13 +178,13 @@ impl Recount {
     }
 
     /// Adds the journal tail that the book still holds, and compares the book with the totals.
-    fn tail(&mut self, book: &Book) -> Audit {
+    fn add_tail_and_compare(&mut self, book: &Book) -> Audit {
         for chunk in book.tail().chunks() {
             if !self.lost.is_empty() {
                 chunk.touches.iter().for_each(|touch| self.resume_from(touch.slot, touch.opening));
             }
             for record in &chunk.records {
-                self.record(record, |id| book.accounts().any_slot_of(id));
+                self.process_record(record, |id| book.accounts().any_slot_of(id));
             }
         }
         for message in book
@@ -197,7 +198,7 @@ impl Recount {
             self.record_error(message);
         }
         self.audit.loans = u64::try_from(book.loans().len()).unwrap_or(u64::MAX);
-        self.compare(book)
+        self.compare_with_book(book)
     }
 
     /// Processes the next part of a non-money record.
@@ -219,7 +220,7 @@ impl Recount {
     }
 
     /// Processes the next record.
-    fn record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
+    fn process_record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
         if record.flags.contains(TransferFlags::NON_MONEY) {
             self.non_money(record);
             return;
@@ -246,21 +247,25 @@ impl Recount {
             }
             self.last_transfer_timestamp = record.timestamp.get();
         }
-        if let Err(message) = self.add(record, [debit, credit]) {
+        if let Err(message) = self.add_to_balances(record, [debit, credit]) {
             self.record_error(format!("transfer {} (pending {}): {message}", record.id, record.pending_id));
         }
     }
 
-    fn add(&mut self, record: &Transfer, [debit, credit]: [AccountSlot; 2]) -> Result<(), &'static str> {
-        const OVERFLOWS: &str = "a balance overflows 128 bits";
-        const UNKNOWN: &str = "it ends a reservation that is not open";
+    fn add_to_balances(
+        &mut self,
+        record: &Transfer,
+        [debit, credit]: [AccountSlot; 2],
+    ) -> Result<(), &'static str> {
+        const OVERFLOW_MESSAGE: &str = "a balance overflows 128 bits";
+        const UNKNOWN_RESERVATION_MESSAGE: &str = "it ends a reservation that is not open";
         const OVER_RELEASED: &str = "it releases more than is reserved";
         let plus = |balance: &mut Amount, amount: Amount| match balance.checked_add(amount) {
             Some(sum) => {
                 *balance = sum;
                 Ok(())
             }
-            None => Err(OVERFLOWS),
+            None => Err(OVERFLOW_MESSAGE),
         };
         let minus = |balance: &mut Amount, amount: Amount| match balance.checked_sub(amount) {
             Some(rest) => {
@@ -277,7 +282,7 @@ impl Recount {
         if !record.ended_id().is_zero() {
             let Some(reserved) = self.open.remove(&record.pending_id) else {
                 if self.lost.is_empty() {
-                    return Err(UNKNOWN);
+                    return Err(UNKNOWN_RESERVATION_MESSAGE);
                 }
                 // The reserved amount is in a lost record.
                 self.uncertain.extend([debit, credit]);
@@ -294,7 +299,7 @@ impl Recount {
     }
 
     /// Compares the book with the totals from the journal.
-    fn compare(&mut self, book: &Book) -> Audit {
+    fn compare_with_book(&mut self, book: &Book) -> Audit {
         let (none, mut unverified) = (Balances::default(), 0_u64);
         let in_flight_reservations = in_flight_reservations(book);
         for number in 0..book.accounts().len() {
@@ -365,7 +370,7 @@ impl Recount {
     }
 
     fn add_to_ledger(&mut self, account: &Account) {
-        self.audit.ledgers.entry(account.ledger.get()).or_default().add(account);
+        self.audit.ledgers.entry(account.ledger.get()).or_default().add_account(account);
     }
 
     fn check_pendings(&mut self, book: &Book) {

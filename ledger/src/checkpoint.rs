@@ -2,12 +2,12 @@
 //! cluster shard writes its own checkpoints through [`write()`], including its additional state.
 
 use crate::error::{LedgerError, error_message};
-use crate::notification::Notification;
+use crate::notification::ApplyNotification;
 use crate::shard::{CheckpointHeader, OTHER_TABLES};
 use crossbeam_channel::{Receiver, Sender};
 use fen_book::snapshot::{Table, TablePage};
 use fen_store::background::write_with_pauses;
-use fen_store::checkpoint::{CheckpointError, Draft, PageId, PageStore};
+use fen_store::checkpoint::{CheckpointDraft, CheckpointError, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use std::collections::BTreeSet;
@@ -39,13 +39,13 @@ pub struct Checkpoint<'a> {
 /// release 0.1.0, so the format must be one that it can read.
 ///
 /// # Errors
-/// See [`PageStore::draft`].
+/// See [`PageStore::begin_draft`].
 pub fn draft(
     store: &mut PageStore,
     mut tables: impl Iterator<Item = u16>,
-) -> Result<Draft<'_>, CheckpointError> {
+) -> Result<CheckpointDraft<'_>, CheckpointError> {
     if tables.any(|table| table == Table::Behaviour.number()) {
-        store.draft()
+        store.begin_draft()
     } else {
         store.uncompressed_draft()
     }
@@ -90,7 +90,7 @@ pub fn write_retaining(
     let mut draft = draft(store, first.iter().map(|page| page.table.number()))?;
     let mut put = |id: PageId, bytes: &[u8]| {
         stale_pages.remove(&id);
-        write_with_pauses(|| disk_space.retry_while_full(is_full, || draft.put(id, bytes)))
+        write_with_pauses(|| disk_space.retry_while_full(is_full, || draft.put_page(id, bytes)))
     };
     for (id, bytes) in checkpoint.beside {
         let Some(done) = put(*id, bytes) else { return Ok(false) };
@@ -114,7 +114,7 @@ pub fn write_retaining(
     for id in stale_pages {
         draft.remove(id);
     }
-    while journal.chunks() < checkpoint.chunk {
+    while journal.sealed_chunk_count() < checkpoint.chunk {
         if sealed.recv().is_err() {
             return Ok(false);
         }
@@ -126,11 +126,11 @@ pub fn write_retaining(
 }
 
 /// The state owned by the checkpoint thread.
-pub(crate) struct Checkpoints {
+pub(crate) struct CheckpointThread {
     pub(crate) store: PageStore,
     pub(crate) journal: Arc<Journal>,
     pub(crate) sealed: Receiver<u32>,
-    pub(crate) notifications: Sender<Notification>,
+    pub(crate) notifications: Sender<ApplyNotification>,
     pub(crate) release: Arc<AtomicU64>,
     /// The disk space monitor, which is closed together with the ledger.
     pub(crate) disk_space: DiskSpace,
@@ -140,7 +140,7 @@ pub(crate) struct Checkpoints {
     pub(crate) replay_from: u64,
 }
 
-impl Checkpoints {
+impl CheckpointThread {
     /// Runs until the apply thread exits or a checkpoint cannot be written.
     pub(crate) fn run(mut self, work: &Receiver<CheckpointWork>) {
         while let Ok(next) = work.recv() {
@@ -155,17 +155,17 @@ impl Checkpoints {
                     self.replay_from = header.replay_from;
                     self.checkpointed_chunk.store(header.book.chunk, Ordering::Release);
                     let durable = Some(self.store.current());
-                    let _disconnected = self.notifications.send(Notification::CheckpointDone(durable));
+                    let _disconnected = self.notifications.send(ApplyNotification::CheckpointDone(durable));
                 }
                 Ok(false) if self.disk_space.is_closing() => return,
                 // The book was discarded. Its replacement tracks every change since the current checkpoint.
                 Ok(false) => {
-                    let _disconnected = self.notifications.send(Notification::CheckpointDone(None));
+                    let _disconnected = self.notifications.send(ApplyNotification::CheckpointDone(None));
                 }
                 Err(error) => {
                     let _disconnected = self
                         .notifications
-                        .send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                        .send(ApplyNotification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                     return;
                 }
             }

@@ -14,21 +14,21 @@ use fen_book::{
 const WRONG_REPLY: &str = "the reply type matches the command";
 
 /// A command for the log, or an immediate reply for a product that the log cannot encode.
-type Prepared = Result<Body, Reply>;
+type PreparedCommand = Result<Body, Reply>;
 
 #[expect(clippy::unnecessary_wraps, reason = "all rows of the table below have the same signature")]
-fn prepare_unchanged(body: Body, _now: impl Fn() -> Timestamp) -> Prepared {
+fn prepare_unchanged(body: Body, _now: impl Fn() -> Timestamp) -> PreparedCommand {
     Ok(body)
 }
 
-fn loans(command: &LoanCommand, now: impl Fn() -> Timestamp) -> Prepared {
+fn prepare_loan_command(command: &LoanCommand, now: impl Fn() -> Timestamp) -> PreparedCommand {
     match command.rejection() {
         Some(status) => Err(Reply::Loans(LoanReply::Product(Outcome { timestamp: now(), status }))),
         None => Ok(Body::Loans(command.encode())),
     }
 }
 
-fn agreements(command: &AgreementCommand, now: impl Fn() -> Timestamp) -> Prepared {
+fn prepare_agreement_command(command: &AgreementCommand, now: impl Fn() -> Timestamp) -> PreparedCommand {
     match command.encoding_rejection() {
         Some(status) => Err(Reply::Agreements(vec![Outcome { timestamp: now(), status }])),
         None => Ok(Body::Agreements(command.encode())),
@@ -131,16 +131,16 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    loans(command: &LoanCommand, now) -> Loans(LoanReply) { loans(command, now) }
+    loans(command: &LoanCommand, now) -> Loans(LoanReply) { prepare_loan_command(command, now) }
 
     /// Activates a deposit product, or applies operations on deposits, rules, holds, receivables and
-    /// customers. See [`agreements`](crate::agreements). Returns one outcome for the product, or one per
+    /// customers. See [`prepare_agreement_command`](crate::agreements). Returns one outcome for the product, or one per
     /// operation.
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
     agreements(command: &AgreementCommand, now) -> Agreements(Vec<Outcome<AgreementStatus>>) {
-        agreements(command, now)
+        prepare_agreement_command(command, now)
     }
 
     /// Sends a command to the payment file registry.

@@ -48,9 +48,9 @@ pub struct Cursor {
     pub(crate) timestamp: Timestamp,
 }
 
-const VERSION: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 const BODY_BYTES: usize = 34;
-const BYTES: usize = BODY_BYTES + 4;
+const CURSOR_BYTES: usize = BODY_BYTES + 4;
 
 fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
     LedgerError::Cursor(Arc::from(reason.to_string()))
@@ -63,7 +63,11 @@ impl Cursor {
     }
 
     /// Checks that the cursor matches the query's account and direction.
-    pub(crate) fn check(&self, account_id: AccountId, direction: Direction) -> LedgerResult<()> {
+    pub(crate) fn ensure_matches_query(
+        &self,
+        account_id: AccountId,
+        direction: Direction,
+    ) -> LedgerResult<()> {
         if self.account_id != account_id {
             let reason = format!(
                 "it belongs to account {}, but the query is for account {account_id}",
@@ -98,9 +102,9 @@ impl Cursor {
         }
     }
 
-    fn body(&self) -> [u8; BODY_BYTES] {
+    fn encode_body(&self) -> [u8; BODY_BYTES] {
         let mut bytes = [0; BODY_BYTES];
-        bytes[0] = VERSION;
+        bytes[0] = FORMAT_VERSION;
         bytes[1] = u8::from(self.direction.is_reversed());
         bytes[2..18].copy_from_slice(&self.account_id.get().to_be_bytes());
         bytes[18..26].copy_from_slice(&self.number.get().to_be_bytes());
@@ -111,7 +115,7 @@ impl Cursor {
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let body = self.body();
+        let body = self.encode_body();
         f.write_str(&HEXLOWER.encode(&[&body[..], &crc32c::crc32c(&body).to_be_bytes()].concat()))
     }
 }
@@ -122,14 +126,14 @@ impl FromStr for Cursor {
     fn from_str(text: &str) -> LedgerResult<Self> {
         let malformed = || cursor_error(&"it is not a statement cursor: pass the value of `next` unchanged");
         let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| malformed())?;
-        if bytes.len() != BYTES {
+        if bytes.len() != CURSOR_BYTES {
             return Err(malformed());
         }
         let (body, checksum) = bytes.split_at(BODY_BYTES);
         if crc32c::crc32c(body).to_be_bytes() != *checksum {
             return Err(cursor_error(&"its checksum does not match: pass the value of `next` unchanged"));
         }
-        if body[0] != VERSION || body[1] > 1 {
+        if body[0] != FORMAT_VERSION || body[1] > 1 {
             return Err(cursor_error(&"it was issued by a newer release: use that release"));
         }
         let read_u64 =

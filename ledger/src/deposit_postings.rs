@@ -13,7 +13,7 @@ use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, i
 use fen_book::{AccountId, Transfer};
 
 /// The descriptions of the bank's own postings, by transfer code.
-const POSTINGS: [(u16, &str); 15] = [
+const POSTING_DESCRIPTIONS: [(u16, &str); 15] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax on interest"),
     (PENALTY_CODE, "penalty for early withdrawal"),
@@ -34,7 +34,7 @@ const POSTINGS: [(u16, &str); 15] = [
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.
 pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
     let is_bank_posting = transfer.id.get() >> 64 == u128::from(u64::MAX);
-    let found = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get() && is_bank_posting);
+    let found = POSTING_DESCRIPTIONS.iter().find(|(code, _)| *code == transfer.code.get() && is_bank_posting);
     found.map(|(_, name)| *name)
 }
 

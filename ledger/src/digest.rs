@@ -13,7 +13,7 @@ use zerocopy::IntoBytes;
 
 /// Computes the digest of a book. `sealed` holds the hashes of the segments that the book no longer holds, in
 /// order.
-pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
+pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
     let mut hasher = Sha256::new();
     hasher.update(b"fen books 1");
     for number in 0..book.accounts().len() {
@@ -50,7 +50,7 @@ pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
 impl Shard {
     /// Returns the digest of the entire state. Equal states have equal digests, on every replica.
     pub fn digest(&self) -> [u8; 32] {
-        digest(self.book(), &sealed_below(self))
+        compute_book_digest(self.book(), &sealed_below(self))
     }
 }
 
@@ -63,5 +63,5 @@ fn sealed_below(shard: &Shard) -> Vec<[u8; 32]> {
 
 /// Returns the hash that a chunk's segment has or will have.
 fn hash_of_chunk(chunk: &Chunk) -> [u8; 32] {
-    *SegmentHash::of(&segment::encode(chunk, &touched_ids(chunk))).bytes()
+    *SegmentHash::compute(&segment::encode(chunk, &touched_ids(chunk))).bytes()
 }

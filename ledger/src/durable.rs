@@ -6,16 +6,16 @@
 //!                 +------------- checkpoint thread <--- pages ---+
 //! ```
 
-use crate::apply::{Apply, Progress, ReadRequest};
+use crate::apply::{ApplyProgress, ApplyThread, ReadRequest};
 use crate::body::Body;
-use crate::checkpoint::Checkpoints;
+use crate::checkpoint::CheckpointThread;
 use crate::clock::Clock;
 use crate::error::{LedgerError, LedgerResult};
-use crate::log::{Log, Submission};
+use crate::log::{LogThread, Submission};
 use crate::lookup::Indexer;
 use crate::maintenance::MaintenanceWorker;
-use crate::notification::Notification;
-use crate::recovery::{MalformedEntry, Recovered, Recovery, checkpoint_header, recover};
+use crate::notification::ApplyNotification;
+use crate::recovery::{MalformedEntry, RecoveredLedger, Recovery, checkpoint_header, recover};
 use crate::seal::Sealer;
 use crate::shard::Shard;
 use crate::skipped::{SkippedCommand, SkippedList};
@@ -56,7 +56,7 @@ impl Default for Options {
 }
 
 /// The running ledger.
-pub(crate) struct Durable {
+pub(crate) struct DurableBackend {
     submissions: Option<Sender<Submission>>,
     reads: Sender<ReadRequest>,
     threads: Vec<JoinHandle<()>>,
@@ -79,19 +79,19 @@ pub(crate) struct Durable {
     commands: AtomicU64,
 }
 
-impl Durable {
+impl DurableBackend {
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
         options: &Options,
         lookup: Option<Lookup>,
     ) -> LedgerResult<Self> {
-        let Recovered { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } =
+        let RecoveredLedger { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } =
             recover(disk)?;
         let (identity, skipped) = (recoverer.identity, recoverer.skipped.clone());
         let (submissions, submitted) = bounded::<Submission>(options.queue_commands_max);
         let (reads, read_queue) = unbounded::<ReadRequest>();
-        let (notifications, notification_queue) = unbounded::<Notification>();
+        let (notifications, notification_queue) = unbounded::<ApplyNotification>();
         let (durable, durable_queue) = bounded(2);
         let (to_seal, seal_queue) = bounded(1);
         let (to_checkpoint, checkpoint_queue) = bounded(8);
@@ -105,7 +105,7 @@ impl Durable {
         let next_expiry = shard.book().next_expiry().unwrap_or(Timestamp::MAX);
         let next_expiry = Arc::new(AtomicU64::new(next_expiry.get()));
         let journal = Arc::clone(shard.journal());
-        let log = Log {
+        let log = LogThread {
             clock: Arc::clone(&clock),
             last_index: LogIndex::new(shard.applied().get()),
             last_timestamp: shard.book().clock(),
@@ -121,7 +121,7 @@ impl Durable {
         let (cleanup, cleanup_queue) = bounded(1);
         let cleaner = MaintenanceWorker {
             journal: Arc::clone(&journal),
-            spares: log.wal.spares(),
+            spares: log.wal.spare_pool(),
             notifications: notifications.clone(),
             checkpoint_chunk: Arc::clone(&checkpointed_chunk),
         };
@@ -134,7 +134,7 @@ impl Durable {
             wake_indexer: indexable,
             disk_space: seal_disk_space.clone(),
         };
-        let checkpoints = Checkpoints {
+        let checkpoints = CheckpointThread {
             replay_from: header.replay_from,
             store,
             journal: Arc::clone(&journal),
@@ -144,7 +144,7 @@ impl Durable {
             disk_space: disk_space.clone(),
             checkpointed_chunk,
         };
-        let apply = Apply {
+        let apply = ApplyThread {
             shard,
             reads: read_queue,
             notifications: notification_queue,
@@ -153,7 +153,7 @@ impl Durable {
             to_checkpoint,
             next_expiry: Arc::clone(&next_expiry),
             checkpoint_bytes: options.checkpoint_bytes,
-            progress: Progress::after_replay(replayed_bytes, log.wal.segment()),
+            progress: ApplyProgress::after_replay(replayed_bytes, log.wal.current_segment()),
             recoverer,
         };
         let mut threads = vec![
@@ -198,7 +198,7 @@ impl Durable {
         })
     }
 
-    pub(crate) fn commands(&self) -> u64 {
+    pub(crate) fn command_count(&self) -> u64 {
         self.commands.load(Ordering::Relaxed)
     }
 
@@ -235,7 +235,7 @@ impl Durable {
         self.clock.now()
     }
 
-    /// Like [`Durable::submit`], but returns the command instead of blocking if the queue is full.
+    /// Like [`DurableBackend::submit`], but returns the command instead of blocking if the queue is full.
     pub(crate) fn try_submit(
         &self,
         body: Body,
@@ -250,7 +250,7 @@ impl Durable {
                 Ok(Ok(receiver))
             }
             Err(TrySendError::Full(submission)) => Ok(Err(submission.body)),
-            Err(TrySendError::Disconnected(_)) => Err(self.stop.error()),
+            Err(TrySendError::Disconnected(_)) => Err(self.stop.wait_for_error()),
         }
     }
 
@@ -263,7 +263,7 @@ impl Durable {
         let (reply, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
-        submissions.send(Submission { body, actor, reply }).map_err(|_| self.stop.error())?;
+        submissions.send(Submission { body, actor, reply }).map_err(|_| self.stop.wait_for_error())?;
         self.commands.fetch_add(1, Ordering::Relaxed);
         Ok(receiver)
     }
@@ -275,7 +275,7 @@ impl Durable {
         reader: impl FnOnce(&Shard) -> T + Send + 'static,
     ) -> LedgerResult<T> {
         if self.next_expiry.load(Ordering::Acquire) <= self.clock.now().get() {
-            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop.error())? {
+            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop.wait_for_error())? {
                 // Reservations expire once disk space is available again. Queries are still served until
                 // then.
                 Ok(_) | Err(LedgerError::DiskFull(_)) => {}
@@ -286,12 +286,12 @@ impl Durable {
         let read: ReadRequest = Box::new(move |shard| {
             let _disconnected = reply.send(catch_panic(|| reader(shard)));
         });
-        self.reads.send(read).map_err(|_| self.stop.error())?;
-        receiver.recv().map_err(|_| self.stop.error())?
+        self.reads.send(read).map_err(|_| self.stop.wait_for_error())?;
+        receiver.recv().map_err(|_| self.stop.wait_for_error())?
     }
 }
 
-impl Drop for Durable {
+impl Drop for DurableBackend {
     /// Waits until all submitted commands are durable, applied and acknowledged. Also waits for a checkpoint
     /// if much was logged since the last one.
     fn drop(&mut self) {

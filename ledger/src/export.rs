@@ -12,7 +12,7 @@
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::proof::TailRecords;
-use crate::statement::{Period, timestamps};
+use crate::statement::{Period, period_timestamp_range};
 use fen_book::loan::bank_days::BankDays;
 use fen_book::{
     AccountId, Book, BusinessDate, LedgerCode, RecordNumber, Timestamp, Transfer, TransferFlags, TransferId,
@@ -97,7 +97,8 @@ pub struct ExportLine {
 /// error at its position.
 pub fn export<P: Past>(history: &P, request: ExportRequest) -> LedgerResult<Export<'_>> {
     let period = request.period;
-    let (start, tail) = history.look(move |book| (ExportStart::of(book, &period), TailRecords::of(book)))?;
+    let (start, tail) =
+        history.look(move |book| (ExportStart::for_period(book, &period), TailRecords::of(book)))?;
     let numbers = start.first_record(history.journal())..start.tail_start;
     Ok(Export::new(history.journal(), start, numbers, tail.into_records(), request))
 }
@@ -141,7 +142,8 @@ pub fn page(
     page_request: PageRequest,
 ) -> LedgerResult<ExportPage> {
     let period = request.period;
-    let (start, size) = history.look(move |book| (ExportStart::of(book, &period), record_count(book)))?;
+    let (start, size) =
+        history.look(move |book| (ExportStart::for_period(book, &period), record_count(book)))?;
     let below = page_request.below.unwrap_or(size).min(size);
     let from =
         if page_request.from.is_zero() { start.first_record(history.journal()) } else { page_request.from };
@@ -201,8 +203,8 @@ struct ExportStart {
 }
 
 impl ExportStart {
-    fn of(book: &Book, period: &Period) -> Self {
-        let (mut first, end) = timestamps(period, book);
+    fn for_period(book: &Book, period: &Period) -> Self {
+        let (mut first, end) = period_timestamp_range(period, book);
         let explicit_value_dates = book.explicit_value_dates(None);
         // A future-dated transfer may have been booked at any earlier time.
         if let Period::Valued { first: from, .. } = period
@@ -255,7 +257,7 @@ impl<'a> Export<'a> {
         let records: RecordIter<'a> = match journal {
             None => Box::new(tail),
             Some(journal) => {
-                let sealed = journal.records(numbers.start).below(numbers.end.min(tail_start));
+                let sealed = journal.records_from(numbers.start).ending_before(numbers.end.min(tail_start));
                 let sealed = sealed.map(|found| match found {
                     Ok(found) => Ok((found.number, found.record)),
                     Err(error) => Err(corrupt_history(error)),

@@ -168,7 +168,7 @@ fn is_control_account_of(product: ProductId, id: AccountId) -> bool {
     id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(product_bits(product))
 }
 
-fn change(record: Transfer) -> Change {
+fn record_to_change(record: Transfer) -> Change {
     if record.flags.contains(TransferFlags::BURNED) {
         Change::Burned(record)
     } else if record.flags.contains(TransferFlags::EXPIRY) {
@@ -301,7 +301,7 @@ impl PageBuilder {
         (next.records, next.timestamp) = (number + 1, record.timestamp);
         self.scanned += 1;
         if self.request.matches(&record) {
-            self.output.changes.push((*next, change(record)));
+            self.output.changes.push((*next, record_to_change(record)));
         }
         true
     }
@@ -357,7 +357,7 @@ impl PageBuilder {
     fn push_sealed(&mut self, journal: &Journal, below: u64) -> bool {
         let mut expected = self.output.next.records;
         let mut reason: Option<Arc<str>> = None;
-        for found in journal.records(RecordNumber::new(expected)) {
+        for found in journal.records_from(RecordNumber::new(expected)) {
             match found {
                 Ok(found) if found.number.get() >= below => break,
                 Ok(found) => {
@@ -398,7 +398,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
     }
     if !from.timestamp.is_zero() && tail_page.last_opened != Some(from.timestamp) {
         let last = last_before(&from);
-        let sealed = || journal?.record(last?).ok().map(|record| record.timestamp);
+        let sealed = || journal?.read_record(last?).ok().map(|record| record.timestamp);
         let is_mismatch = match tail_page.last_booked.or_else(sealed) {
             Some(timestamp) => timestamp != from.timestamp,
             // If the segment needed for this check is corrupt, trust the position.

@@ -10,11 +10,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// The format version that this release writes, and the only one that it reads. Replaying an older format's
 /// log would now produce a different journal, because the journal records more than it used to.
 pub const VERSION: u32 = 2;
-const NAME: &str = "FORMAT";
+const FORMAT_FILE_NAME: &str = "FORMAT";
 const SIZE_MAX: u64 = 4096;
 
 /// The parsed contents of the file.
-pub(crate) struct Format {
+pub(crate) struct FormatFile {
     /// Written into every log segment, so that another ledger's log is never mistaken for this one's.
     pub(crate) identity: u64,
 }
@@ -24,8 +24,8 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
 }
 
 /// Reads the file, or creates it if the directory has none.
-pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<Format> {
-    match disk.open(Path::new(NAME)) {
+pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
+    match disk.open(Path::new(FORMAT_FILE_NAME)) {
         Ok(file) => {
             let size = file.size().map_err(|error| open_error(&error))?;
             let mut text = vec![0; usize::try_from(size.min(SIZE_MAX)).unwrap_or_default()];
@@ -37,7 +37,7 @@ pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<Format> {
     }
 }
 
-fn parse(text: &str) -> LedgerResult<Format> {
+fn parse(text: &str) -> LedgerResult<FormatFile> {
     let mut lines = text.lines();
     let version = lines.next().and_then(|line| line.strip_prefix("fen ledger, format "));
     let identity = lines.next().and_then(|line| line.strip_prefix("identity "));
@@ -64,10 +64,10 @@ fn parse(text: &str) -> LedgerResult<Format> {
     }
     let identity = u64::from_str_radix(identity.trim(), 16)
         .map_err(|_| open_error(&format!("its FORMAT file has an invalid identity: {identity:?}")))?;
-    Ok(Format { identity })
+    Ok(FormatFile { identity })
 }
 
-fn create(disk: &Arc<dyn Disk>) -> LedgerResult<Format> {
+fn create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let identity = u64::try_from(since_epoch.as_nanos() & u128::from(u64::MAX)).unwrap_or(1).max(1);
     let text = format!("fen ledger, format {VERSION}\nidentity {identity:016x}\n");
@@ -80,9 +80,9 @@ fn create(disk: &Arc<dyn Disk>) -> LedgerResult<Format> {
         let file = disk.create(temp_path)?;
         file.write_at(text.as_bytes(), 0)?;
         file.sync()?;
-        disk.rename(temp_path, Path::new(NAME))?;
+        disk.rename(temp_path, Path::new(FORMAT_FILE_NAME))?;
         disk.sync_dir(Path::new(""))
     };
     write().map_err(|error| open_error(&error))?;
-    Ok(Format { identity })
+    Ok(FormatFile { identity })
 }

@@ -52,7 +52,7 @@ pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<Bal
 }
 
 /// Combines the in-memory part with the items from `sealed`, in the filter's order and up to its limit.
-fn join<T>(
+fn join_tail_and_sealed<T>(
     tail: Vec<T>,
     reversed: bool,
     limit: u32,
@@ -91,7 +91,7 @@ pub fn account_transfers(
     let sealed = journal
         .account_transfers(part.slot, part.newest_sealed, filter)
         .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
-    join(part.tail, filter.reversed, filter.limit, sealed)
+    join_tail_and_sealed(part.tail, filter.reversed, filter.limit, sealed)
 }
 
 /// Returns an account's balance history from the in-memory part and the journal.
@@ -110,7 +110,7 @@ pub fn account_balances(
         };
         found.map(line).map_err(|error| corruption_error(&error))
     });
-    join(part.tail, filter.reversed, filter.limit, sealed)
+    join_tail_and_sealed(part.tail, filter.reversed, filter.limit, sealed)
 }
 
 /// Returns the matching transfers in the tail, and the number of the tail's first record.
@@ -146,7 +146,7 @@ pub fn query_transfers(
     }
     let sealed = sealed_transfers(journal, lookup, filter, below)
         .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
-    join(tail, filter.reversed, filter.limit, sealed)
+    join_tail_and_sealed(tail, filter.reversed, filter.limit, sealed)
 }
 
 /// Looks up transfers by id. Unknown ids give `None`.

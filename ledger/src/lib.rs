@@ -127,8 +127,8 @@ pub mod turnover;
 mod verification;
 
 use crate::async_ledger::QueryPool;
-use crate::durable::Durable;
-use crate::memory::Memory;
+use crate::durable::DurableBackend;
+use crate::memory::MemoryBackend;
 use crate::stop::StopReason;
 use fen_lookup::Lookup;
 use fen_store::disk::{Disk, RealDisk};
@@ -175,8 +175,8 @@ pub use self::{
 };
 
 enum Backend {
-    Memory(Box<Mutex<Memory>>),
-    Durable(Box<Durable>),
+    Memory(Box<Mutex<MemoryBackend>>),
+    Durable(Box<DurableBackend>),
 }
 
 /// A ledger, stored in a directory or in memory.
@@ -188,13 +188,13 @@ pub struct Ledger {
 /// The subdirectory for secondary indexes.
 const LOOKUP_DIR: &str = "lookup";
 
-fn lock(memory: &Mutex<Memory>) -> MutexGuard<'_, Memory> {
+fn lock_memory_backend(memory: &Mutex<MemoryBackend>) -> MutexGuard<'_, MemoryBackend> {
     memory.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Locks the in-memory ledger and releases its expired pending transfers.
-fn lock_and_expire(memory: &Mutex<Memory>) -> LedgerResult<MutexGuard<'_, Memory>> {
-    let mut memory = lock(memory);
+fn lock_and_expire(memory: &Mutex<MemoryBackend>) -> LedgerResult<MutexGuard<'_, MemoryBackend>> {
+    let mut memory = lock_memory_backend(memory);
     if memory.book.next_expiry().is_some_and(|next| next <= memory.clock()) {
         memory.apply(&Body::Pulse)?;
     }
@@ -234,7 +234,7 @@ impl Ledger {
             .map_err(|error| LedgerError::Open(error::error_message(&error)))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let lookup = options.secondary_indexes.then(|| Lookup::new(&directory.as_ref().join(LOOKUP_DIR)));
-        let durable = Durable::open(&disk, Arc::new(SystemClock), options, lookup)?;
+        let durable = DurableBackend::open(&disk, Arc::new(SystemClock), options, lookup)?;
         Ok(Self::with_backend(Backend::Durable(Box::new(durable))))
     }
 
@@ -244,13 +244,13 @@ impl Ledger {
     /// # Errors
     /// Same as [`Ledger::open`].
     pub fn open_on(disk: &Arc<dyn Disk>, clock: Arc<dyn Clock>, options: &Options) -> LedgerResult<Self> {
-        Ok(Self::with_backend(Backend::Durable(Box::new(Durable::open(disk, clock, options, None)?))))
+        Ok(Self::with_backend(Backend::Durable(Box::new(DurableBackend::open(disk, clock, options, None)?))))
     }
 
     /// Creates an in-memory ledger that is lost when the process exits. Its clock starts at `start`, advances
     /// by one with each event, and otherwise only through [`Ledger::tick`].
     pub fn in_memory(start: Timestamp) -> Self {
-        Self::with_backend(Backend::Memory(Box::new(Mutex::new(Memory::new(start)))))
+        Self::with_backend(Backend::Memory(Box::new(Mutex::new(MemoryBackend::new(start)))))
     }
 
     /// Submits a command without waiting for its result. Keep several in flight so that the disk and the book
@@ -273,7 +273,7 @@ impl Ledger {
             }
             Backend::Memory(memory) => {
                 let (reply, receiver) = oneshot::channel();
-                let mut memory = lock(memory);
+                let mut memory = lock_memory_backend(memory);
                 memory.book.set_caller(actor.map_or("", |actor| actor));
                 let _receiver_is_alive = reply.send(memory.apply(&body));
                 Ok(Ticket { receiver, stop: StopReason::default() })
@@ -302,7 +302,7 @@ impl Ledger {
     pub fn commands(&self) -> u64 {
         match &self.backend {
             Backend::Memory(_) => 0,
-            Backend::Durable(durable) => durable.commands(),
+            Backend::Durable(durable) => durable.command_count(),
         }
     }
 
@@ -313,7 +313,7 @@ impl Ledger {
     /// clock would overflow.
     pub fn tick(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
         match &self.backend {
-            Backend::Memory(memory) => lock(memory).tick(nanoseconds),
+            Backend::Memory(memory) => lock_memory_backend(memory).advance_clock(nanoseconds),
             Backend::Durable(_) => Err(LedgerError::ClockIsNotOurs),
         }
     }
@@ -321,7 +321,7 @@ impl Ledger {
     /// Returns the current clock. The next event's timestamp will be greater.
     pub fn clock(&self) -> Timestamp {
         match &self.backend {
-            Backend::Memory(memory) => lock(memory).clock(),
+            Backend::Memory(memory) => lock_memory_backend(memory).clock(),
             Backend::Durable(durable) => durable.clock(),
         }
     }
@@ -362,7 +362,7 @@ impl Ledger {
     pub fn archive_before(&self, before: Timestamp, mut on_archived: impl FnMut(u32)) -> LedgerResult<u32> {
         let Backend::Durable(durable) = &self.backend else { return Ok(0) };
         let mut count = 0;
-        for number in 0..durable.journal().chunks() {
+        for number in 0..durable.journal().sealed_chunk_count() {
             let outcome = durable.journal().archive_segment(number, before);
             match outcome.map_err(|error| LedgerError::Damaged(error::error_message(&error)))? {
                 fen_store::journal::ArchiveOutcome::Moved => {

@@ -9,13 +9,13 @@ use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::{Behaviour, Reply, Timestamp};
 use fen_store::disk_space::DiskSpace;
-use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalError};
+use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The group id of a standalone ledger.
-pub(crate) const GROUP: GroupId = GroupId::new(1);
+pub(crate) const STANDALONE_GROUP_ID: GroupId = GroupId::new(1);
 
 /// Maximum bytes per sync. Further commands wait for the next one.
 const COMMIT_BYTES_MAX: usize = 6 << 20;
@@ -33,7 +33,7 @@ pub(crate) struct Submission {
 }
 
 /// A command that is durable.
-pub(crate) struct Logged {
+pub(crate) struct LoggedSubmission {
     pub(crate) submission: Submission,
     pub(crate) index: LogIndex,
     pub(crate) timestamp: Timestamp,
@@ -41,7 +41,7 @@ pub(crate) struct Logged {
 }
 
 /// The state owned by the log thread.
-pub(crate) struct Log {
+pub(crate) struct LogThread {
     pub(crate) wal: Wal,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) last_index: LogIndex,
@@ -56,18 +56,20 @@ pub(crate) struct Log {
     pub(crate) disk_space: DiskSpace,
     /// Segments below this number are no longer needed. Set by the checkpoint thread.
     pub(crate) release: Arc<AtomicU64>,
-    pub(crate) durable: Sender<Vec<Logged>>,
+    pub(crate) durable: Sender<Vec<LoggedSubmission>>,
     /// Commands that are known to fail, which are not logged again.
     pub(crate) skipped: SkippedList,
 }
 
-impl Log {
+impl LogThread {
     /// Runs until all senders of `submissions` are dropped or the disk fails.
     pub(crate) fn run(mut self, submissions: &Receiver<Submission>) {
         let mut released = 0;
         while let Some(first) = self.next(submissions) {
             let mut staged = Vec::new();
-            if let Err(error) = self.stage_all(first, submissions, &mut staged).and_then(|()| self.commit()) {
+            if let Err(error) =
+                self.stage_queued_commands(first, submissions, &mut staged).and_then(|()| self.commit())
+            {
                 reject_all(staged, submissions, &error);
                 return;
             }
@@ -76,7 +78,7 @@ impl Log {
             }
             let release = self.release.load(Ordering::Acquire);
             if release > released {
-                if let Err(error) = self.wal.release(SegmentNumber::new(release)) {
+                if let Err(error) = self.wal.release_segments(SegmentNumber::new(release)) {
                     reject_all(Vec::new(), submissions, &LedgerError::Stopped(error_message(&error)));
                     return;
                 }
@@ -91,26 +93,26 @@ impl Log {
         match submissions.recv_timeout(IDLE_DELAY) {
             Ok(submission) => Some(submission),
             Err(RecvTimeoutError::Timeout) => {
-                let _poisoned = self.wal.settle();
+                let _poisoned = self.wal.commit_and_settle();
                 submissions.recv().ok()
             }
             Err(RecvTimeoutError::Disconnected) => {
-                let _poisoned = self.wal.settle();
+                let _poisoned = self.wal.commit_and_settle();
                 None
             }
         }
     }
 
     /// Stages the first command and all queued commands, up to the size of one commit.
-    fn stage_all(
+    fn stage_queued_commands(
         &mut self,
         first: Submission,
         submissions: &Receiver<Submission>,
-        staged: &mut Vec<Logged>,
+        staged: &mut Vec<LoggedSubmission>,
     ) -> LedgerResult<()> {
         let mut next = Some(first);
         while let Some(submission) = next {
-            self.stage(submission, staged)?;
+            self.stage_command(submission, staged)?;
             next =
                 if self.wal.staged_bytes() < COMMIT_BYTES_MAX { submissions.try_recv().ok() } else { None };
         }
@@ -120,12 +122,16 @@ impl Log {
     /// Stages a command. Precedes it with the behaviour version if it is the first that a newer release
     /// writes, and with the caller's name if the caller has changed. Queries alone, which may send a
     /// [`Body::Pulse`], keep the log readable by an older release.
-    fn stage(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
+    fn stage_command(
+        &mut self,
+        submission: Submission,
+        staged: &mut Vec<LoggedSubmission>,
+    ) -> LedgerResult<()> {
         if self.disk_space.has_waiters() {
             send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("cannot write history"))));
             return Ok(());
         }
-        if let Some(error) = self.skipped.rejection(&submission.body) {
+        if let Some(error) = self.skipped.error_if_previously_failed(&submission.body) {
             send_reply(submission.reply, Err(error));
             return Ok(());
         }
@@ -150,14 +156,14 @@ impl Log {
     }
 
     /// Stages an entry that must precede a command. Returns whether there was disk space for it.
-    fn stage_prefix(&mut self, body: Body, staged: &mut Vec<Logged>) -> LedgerResult<bool> {
+    fn stage_prefix(&mut self, body: Body, staged: &mut Vec<LoggedSubmission>) -> LedgerResult<bool> {
         let (reply, _unused_receiver) = oneshot::channel();
         let before = staged.len();
         self.append(Submission { body, actor: None, reply }, staged)?;
         Ok(staged.len() > before)
     }
 
-    fn append(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
+    fn append(&mut self, submission: Submission, staged: &mut Vec<LoggedSubmission>) -> LedgerResult<()> {
         let command = submission.body.command();
         let (kind, body) = command.encode();
         self.may_have_takings |=
@@ -184,12 +190,12 @@ impl Log {
             }
         };
         let index = LogIndex::new(self.last_index.get() + 1);
-        let entry = Entry { group: GROUP, index, term: 0, kind, timestamp, body };
+        let entry = WalEntry { group: STANDALONE_GROUP_ID, index, term: 0, kind, timestamp, body };
         match self.wal.append(&entry) {
             Ok(position) => {
                 self.last_timestamp = timestamp;
                 self.last_index = index;
-                staged.push(Logged { submission, index, timestamp, segment: position.segment });
+                staged.push(LoggedSubmission { submission, index, timestamp, segment: position.segment });
                 Ok(())
             }
             Err(error @ WalError::Full { .. }) => {
@@ -215,7 +221,7 @@ pub(crate) fn send_reply(reply: oneshot::Sender<LedgerResult<Reply>>, result: Le
 }
 
 /// After a disk failure, returns the error to all waiting and future callers until the ledger is dropped.
-fn reject_all(staged: Vec<Logged>, submissions: &Receiver<Submission>, error: &LedgerError) {
+fn reject_all(staged: Vec<LoggedSubmission>, submissions: &Receiver<Submission>, error: &LedgerError) {
     for logged in staged {
         send_reply(logged.submission.reply, Err(error.clone()));
     }

@@ -47,13 +47,13 @@ pub fn customer_of(id: AccountId) -> Option<u64> {
 }
 
 /// The index source for sealed records by reference.
-struct References<'a>(&'a Journal);
+struct ReferenceIndexSource<'a>(&'a Journal);
 
-impl IndexSource for References<'_> {
+impl IndexSource for ReferenceIndexSource<'_> {
     type Error = JournalError;
 
     fn units(&self) -> Result<u32, JournalError> {
-        Ok(self.0.chunks())
+        Ok(self.0.sealed_chunk_count())
     }
 
     fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, JournalError> {
@@ -61,22 +61,22 @@ impl IndexSource for References<'_> {
     }
 
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, JournalError> {
-        self.0.references(unit)
+        self.0.external_references(unit)
     }
 }
 
 /// The index source for accounts by customer.
-struct Customers<'a, P>(&'a P);
+struct CustomerIndexSource<'a, P>(&'a P);
 
-fn slots(book: &Book) -> u32 {
+fn account_count(book: &Book) -> u32 {
     u32::try_from(book.accounts().len()).unwrap_or(u32::MAX)
 }
 
-impl<P: Past> IndexSource for Customers<'_, P> {
+impl<P: Past> IndexSource for CustomerIndexSource<'_, P> {
     type Error = LedgerError;
 
     fn units(&self) -> LedgerResult<u32> {
-        self.0.look(|book| slots(book) / UNIT_POSITIONS)
+        self.0.look(|book| account_count(book) / UNIT_POSITIONS)
     }
 
     /// Accounts are never removed or reordered, so the last account's id and timestamp distinguish one ledger
@@ -84,7 +84,7 @@ impl<P: Past> IndexSource for Customers<'_, P> {
     fn name(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
         self.0.look(move |book| {
             let last = AccountSlot::new(unit * UNIT_POSITIONS + (UNIT_POSITIONS - 1));
-            let account = (last.get() < slots(book)).then(|| book.accounts().read(last))?;
+            let account = (last.get() < account_count(book)).then(|| book.accounts().read(last))?;
             let mut name = [0; 32];
             name[..16].copy_from_slice(&account.id.get().to_le_bytes());
             name[16..24].copy_from_slice(&account.timestamp.get().to_le_bytes());
@@ -118,9 +118,9 @@ pub fn feed(
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
-        lookup.feed(IndexKind::Reference, &References(journal), should_continue)?;
+        lookup.feed(IndexKind::Reference, &ReferenceIndexSource(journal), should_continue)?;
     }
-    lookup.feed(IndexKind::Customer, &Customers(past), should_continue)
+    lookup.feed(IndexKind::Customer, &CustomerIndexSource(past), should_continue)
 }
 
 /// The indexing thread.
@@ -138,8 +138,8 @@ impl Past for Indexer {
         let read: ReadRequest = Box::new(move |shard| {
             let _ignored = reply.send(look(shard.book()));
         });
-        self.reads.send(read).map_err(|_| self.stop.error())?;
-        receiver.recv().map_err(|_| self.stop.error())
+        self.reads.send(read).map_err(|_| self.stop.wait_for_error())?;
+        receiver.recv().map_err(|_| self.stop.wait_for_error())
     }
 
     fn journal(&self) -> Option<&Journal> {
@@ -180,7 +180,7 @@ impl Indexer {
 }
 
 /// One of the sequential stages of a query by reference.
-enum Stage<'a> {
+enum ReferenceQueryStage<'a> {
     /// Scans all records in a range.
     Scan(QueryTransfers<'a>),
     /// Reads the records that the index points to.
@@ -192,7 +192,7 @@ pub(crate) struct SealedTransfers<'a> {
     journal: &'a Journal,
     filter: QueryFilter,
     numbers: Range<RecordNumber>,
-    stages: VecDeque<Stage<'a>>,
+    stages: VecDeque<ReferenceQueryStage<'a>>,
     remaining: u32,
 }
 
@@ -216,7 +216,7 @@ pub(crate) fn sealed_transfers<'a>(
         remaining: filter.limit,
     };
     let covered = positions.as_ref().map_or(0, KeyPositions::covered);
-    query.stages.extend(positions.map(|positions| Stage::Index(positions, VecDeque::new())));
+    query.stages.extend(positions.map(|positions| ReferenceQueryStage::Index(positions, VecDeque::new())));
     let rest = query.scan_stage(covered..below.get());
     if filter.reversed {
         query.stages.push_front(rest);
@@ -227,11 +227,11 @@ pub(crate) fn sealed_transfers<'a>(
 }
 
 impl<'a> SealedTransfers<'a> {
-    fn scan_stage(&self, positions: Range<u64>) -> Stage<'a> {
+    fn scan_stage(&self, positions: Range<u64>) -> ReferenceQueryStage<'a> {
         let start = RecordNumber::new(positions.start).max(self.numbers.start);
         let end = RecordNumber::new(positions.end).min(self.numbers.end);
         let filter = QueryFilter { limit: u32::MAX, ..self.filter };
-        Stage::Scan(self.journal.query_transfers_among(&filter, start..end.max(start)))
+        ReferenceQueryStage::Scan(self.journal.query_transfers_among(&filter, start..end.max(start)))
     }
 
     fn is_match(&self, found: &FoundRecord) -> bool {
@@ -242,7 +242,7 @@ impl<'a> SealedTransfers<'a> {
 }
 
 /// The result of one step through the stages.
-enum Step {
+enum QueryStepResult {
     Found(Result<FoundRecord, JournalError>),
     /// No match in this step. Continue with the next.
     Continue,
@@ -251,30 +251,36 @@ enum Step {
 }
 
 impl SealedTransfers<'_> {
-    fn step(&mut self) -> Step {
+    fn step(&mut self) -> QueryStepResult {
         match self.stages.front_mut() {
-            Some(Stage::Scan(scan)) => scan.next().map_or(Step::End, Step::Found),
-            Some(Stage::Index(_, buffered)) => match buffered.pop_front().map(RecordNumber::new) {
-                Some(number) if self.numbers.contains(&number) => self.read(number),
-                Some(_) => Step::Continue,
-                None => self.refill_from_index(),
-            },
-            None => Step::End,
+            Some(ReferenceQueryStage::Scan(scan)) => {
+                scan.next().map_or(QueryStepResult::End, QueryStepResult::Found)
+            }
+            Some(ReferenceQueryStage::Index(_, buffered)) => {
+                match buffered.pop_front().map(RecordNumber::new) {
+                    Some(number) if self.numbers.contains(&number) => self.read(number),
+                    Some(_) => QueryStepResult::Continue,
+                    None => self.refill_from_index(),
+                }
+            }
+            None => QueryStepResult::End,
         }
     }
 
     /// Reads a record that the index points to.
-    fn read(&self, number: RecordNumber) -> Step {
+    fn read(&self, number: RecordNumber) -> QueryStepResult {
         match self.journal.records_at([number]).next() {
-            Some(Ok(found)) if self.is_match(&found) => Step::Found(Ok(found)),
-            Some(Err(error)) => Step::Found(Err(error)),
-            Some(Ok(_)) | None => Step::Continue,
+            Some(Ok(found)) if self.is_match(&found) => QueryStepResult::Found(Ok(found)),
+            Some(Err(error)) => QueryStepResult::Found(Err(error)),
+            Some(Ok(_)) | None => QueryStepResult::Continue,
         }
     }
 
     /// Fetches more positions from the index. If the index fails, falls back to scanning the remaining range.
-    fn refill_from_index(&mut self) -> Step {
-        let Some(Stage::Index(positions, buffered)) = self.stages.front_mut() else { return Step::Continue };
+    fn refill_from_index(&mut self) -> QueryStepResult {
+        let Some(ReferenceQueryStage::Index(positions, buffered)) = self.stages.front_mut() else {
+            return QueryStepResult::Continue;
+        };
         let unread_range = positions.remaining();
         match positions.next() {
             Some(Ok(more)) => buffered.extend(more),
@@ -283,9 +289,9 @@ impl SealedTransfers<'_> {
                 self.stages.pop_front();
                 self.stages.push_front(rest);
             }
-            None => return Step::End,
+            None => return QueryStepResult::End,
         }
-        Step::Continue
+        QueryStepResult::Continue
     }
 }
 
@@ -295,12 +301,12 @@ impl Iterator for SealedTransfers<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         while self.remaining > 0 && !self.stages.is_empty() {
             match self.step() {
-                Step::Found(found) => {
+                QueryStepResult::Found(found) => {
                     self.remaining -= u32::from(found.is_ok());
                     return Some(found);
                 }
-                Step::Continue => {}
-                Step::End => drop(self.stages.pop_front()),
+                QueryStepResult::Continue => {}
+                QueryStepResult::End => drop(self.stages.pop_front()),
             }
         }
         None
@@ -324,7 +330,7 @@ pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>
     past.look(move |book| {
         let covered = u32::try_from(covered).unwrap_or(u32::MAX);
         let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
-        let all = slots(book);
+        let all = account_count(book);
         let account =
             |slot: u32| fen_book::accounts::client_view(&book.accounts().read(AccountSlot::new(slot)));
         let belongs_to_customer = |account: &Account| {

@@ -2,19 +2,19 @@
 //! either. A large merge takes half a second.
 
 use crate::error::{LedgerError, error_message};
-use crate::notification::Notification;
+use crate::notification::ApplyNotification;
 use crossbeam_channel::{Receiver, Sender};
 use fen_store::background::lower_priority;
 use fen_store::journal::{Journal, JournalError};
-use fen_store::wal::Spares;
+use fen_store::wal::SpareFilePool;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The state of the maintenance thread.
 pub(crate) struct MaintenanceWorker {
     pub(crate) journal: Arc<Journal>,
-    pub(crate) spares: Arc<Spares>,
-    pub(crate) notifications: Sender<Notification>,
+    pub(crate) spares: Arc<SpareFilePool>,
+    pub(crate) notifications: Sender<ApplyNotification>,
     /// The first chunk of the current checkpoint. Replay never needs anything before it.
     pub(crate) checkpoint_chunk: Arc<AtomicU32>,
 }
@@ -25,11 +25,11 @@ impl MaintenanceWorker {
         lower_priority();
         while wakeups.recv().is_ok() {
             // A file that could not be preallocated is created on demand, and that path reports the error.
-            let _retried_on_demand = self.spares.fill();
+            let _retried_on_demand = self.spares.replenish();
             if let Err(error) = self.merge() {
                 let _disconnected = self
                     .notifications
-                    .send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                    .send(ApplyNotification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                 return;
             }
         }

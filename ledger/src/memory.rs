@@ -5,12 +5,12 @@ use crate::error::{LedgerError, LedgerResult};
 use fen_book::{Behaviour, Book, Prefetch, Reply, TIMESTAMP_MAX, Timestamp};
 
 /// The in-memory backend. The book retains its entire journal.
-pub(crate) struct Memory {
+pub(crate) struct MemoryBackend {
     pub(crate) book: Book,
     clock: Timestamp,
 }
 
-impl Memory {
+impl MemoryBackend {
     pub(crate) fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
         book.set_behaviour(Behaviour::NEWEST);
@@ -31,7 +31,7 @@ impl Memory {
         Ok(reply)
     }
 
-    pub(crate) fn tick(&mut self, nanoseconds: u64) -> LedgerResult<Timestamp> {
+    pub(crate) fn advance_clock(&mut self, nanoseconds: u64) -> LedgerResult<Timestamp> {
         self.clock = self.clock_after(nanoseconds)?;
         Ok(self.clock)
     }

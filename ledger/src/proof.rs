@@ -12,7 +12,7 @@
 //! Limits: [`Ledger::history_head`](crate::Ledger::history_head) sums all accounts between two commands,
 //! which takes about 30 ms per million accounts.
 
-use crate::digest::digest;
+use crate::digest::compute_book_digest;
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::totals::LedgerTotals;
@@ -80,16 +80,16 @@ struct BookSummary {
 }
 
 impl BookSummary {
-    fn of(book: &Book, sealed: &[[u8; 32]], content: Content) -> Self {
+    fn from_book(book: &Book, sealed: &[[u8; 32]], content: Content) -> Self {
         Self {
             business_date: book.loans().business_date(),
             clock: book.clock(),
-            books: (content == Content::TotalsAndBooks).then(|| digest(book, sealed)),
-            ledgers: totals(book),
+            books: (content == Content::TotalsAndBooks).then(|| compute_book_digest(book, sealed)),
+            ledgers: totals_by_ledger(book),
         }
     }
 
-    fn head(self, identity: u64, tree: &mut RecordTree<'_>) -> LedgerResult<HistoryHead> {
+    fn into_history_head(self, identity: u64, tree: &mut RecordTree<'_>) -> LedgerResult<HistoryHead> {
         let size = tree.size();
         let root = tree.root(size)?.expect("a tree has a root at its own size");
         Ok(HistoryHead {
@@ -119,7 +119,7 @@ pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped, or [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn history_head(past: &impl Past, identity: u64, content: Content) -> LedgerResult<HistoryHead> {
     loop {
-        let sealed_chunks = past.journal().map_or(0, Journal::chunks);
+        let sealed_chunks = past.journal().map_or(0, Journal::sealed_chunk_count);
         let sealed = past.journal().map(Journal::segment_hashes).unwrap_or_default();
         let snapshot = past.look(move |book| {
             let tail_start = book.tail().chunks().next().map_or(0, |chunk| chunk.number);
@@ -127,20 +127,20 @@ pub fn history_head(past: &impl Past, identity: u64, content: Content) -> Ledger
             (tail_start <= sealed_chunks).then(|| {
                 let below = sealed.iter().filter(|(number, _)| *number < tail_start);
                 let below: Vec<[u8; 32]> = below.map(|(_, hash)| *hash.bytes()).collect();
-                (BookSummary::of(book, &below, content), TailRecords::of(book))
+                (BookSummary::from_book(book, &below, content), TailRecords::of(book))
             })
         })?;
         if let Some((state, tail)) = snapshot {
-            return state.head(identity, &mut RecordTree::new(past.journal(), tail));
+            return state.into_history_head(identity, &mut RecordTree::new(past.journal(), tail));
         }
     }
 }
 
-fn totals(book: &Book) -> BTreeMap<u32, LedgerTotals> {
+fn totals_by_ledger(book: &Book) -> BTreeMap<u32, LedgerTotals> {
     let mut ledgers: BTreeMap<u32, LedgerTotals> = BTreeMap::new();
     for number in 0..book.accounts().len() {
         let account = &book.accounts().read(AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX)));
-        ledgers.entry(account.ledger.get()).or_default().add(account);
+        ledgers.entry(account.ledger.get()).or_default().add_account(account);
     }
     ledgers
 }
@@ -163,7 +163,7 @@ impl TailRecords {
     }
 
     /// Returns a chunk's records, or `None` if it was sealed and evicted.
-    fn chunk(&self, number: u32) -> Option<&[Transfer]> {
+    fn chunk_records(&self, number: u32) -> Option<&[Transfer]> {
         if number == self.open_number {
             return Some(&self.open);
         }
@@ -171,14 +171,14 @@ impl TailRecords {
     }
 
     /// Returns the number of the first record.
-    fn first(&self) -> u64 {
+    fn first_record_number(&self) -> u64 {
         first_record_of(self.full.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_number))
     }
 
     fn record(&self, number: u64) -> Option<Transfer> {
         let chunk = u32::try_from(number >> CHUNK_LEVEL).ok()?;
         let offset = usize::try_from(number - first_record_of(chunk)).ok()?;
-        self.chunk(chunk)?.get(offset).copied()
+        self.chunk_records(chunk)?.get(offset).copied()
     }
 
     /// Returns all records, oldest first.
@@ -195,12 +195,12 @@ impl TailRecords {
         let full = self.full.iter().map(|chunk| (chunk.number, &chunk.records));
         full.chain([(self.open_number, &self.open)]).find_map(|(number, records)| {
             let position = records.iter().position(|record| record.id == id)?;
-            Some((RecordNumber::new(first_record_of(number) + wide(position)), records[position]))
+            Some((RecordNumber::new(first_record_of(number) + to_u64(position)), records[position]))
         })
     }
 }
 
-fn wide(count: usize) -> u64 {
+fn to_u64(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
@@ -224,7 +224,7 @@ fn command_id_in(records: &[Transfer]) -> Option<u128> {
 }
 
 /// Returns the leaf hashes of these records.
-fn leaves(records: &[Transfer]) -> Vec<TreeHash> {
+fn leaf_hashes(records: &[Transfer]) -> Vec<TreeHash> {
     records.iter().map(|record| TreeHash::leaf(record.as_bytes())).collect()
 }
 
@@ -239,13 +239,13 @@ pub struct RecordTree<'a> {
 
 impl<'a> RecordTree<'a> {
     pub(crate) fn new(journal: Option<&'a Journal>, tail: TailRecords) -> Self {
-        let open_leaves = leaves(&tail.open);
+        let open_leaves = leaf_hashes(&tail.open);
         Self { journal, tail, open_leaves, trees: BTreeMap::new() }
     }
 
     /// Returns the number of records.
     pub fn size(&self) -> u64 {
-        first_record_of(self.tail.open_number) + wide(self.tail.open.len())
+        first_record_of(self.tail.open_number) + to_u64(self.tail.open.len())
     }
 
     /// Returns the root of the first `size` records, or `None` if there are fewer.
@@ -297,7 +297,7 @@ impl<'a> RecordTree<'a> {
             let mut command_records = std::mem::take(&mut parts);
             command_records.reverse();
             if record.code.get() == AGREEMENT_CODE && command_id_in(&command_records) == Some(id) {
-                return Ok(Some(number..number + wide(command_records.len())));
+                return Ok(Some(number..number + to_u64(command_records.len())));
             }
         }
         Ok(None)
@@ -327,7 +327,7 @@ impl<'a> RecordTree<'a> {
             return Ok(None);
         }
         let Some(records) = self.records_since_caller(number)? else { return Ok(None) };
-        let first = number.get() + 1 - wide(records.len());
+        let first = number.get() + 1 - to_u64(records.len());
         let path = tree::neighbours(self, &(first..number.get() + 1), size)?;
         self.persist_roots()?;
         Ok(Some(Excerpt { first: RecordNumber::new(first), records, path }))
@@ -353,10 +353,10 @@ impl<'a> RecordTree<'a> {
 
     /// Iterates backwards over the records before `end`.
     fn records_before(&self, end: u64) -> impl Iterator<Item = LedgerResult<Transfer>> + '_ {
-        let tail_start = self.tail.first().min(end);
+        let tail_start = self.tail.first_record_number().min(end);
         let in_tail = (tail_start..end).rev().filter_map(|number| self.tail.record(number)).map(Ok);
         let sealed = self.journal.into_iter().flat_map(move |journal| {
-            journal.records(RecordNumber::ZERO).below(RecordNumber::new(tail_start)).rev()
+            journal.records_from(RecordNumber::ZERO).ending_before(RecordNumber::new(tail_start)).rev()
         });
         in_tail.chain(sealed.map(|found| found.map(|found| found.record).map_err(corruption_error)))
     }
@@ -399,17 +399,17 @@ impl<'a> RecordTree<'a> {
 
     fn chunk_root(&mut self, number: u32) -> LedgerResult<TreeHash> {
         match self.journal {
-            Some(journal) if self.tail.chunk(number).is_none() => {
+            Some(journal) if self.tail.chunk_records(number).is_none() => {
                 journal.record_root(number).map_err(corruption_error)
             }
-            Some(_) | None => Ok(self.tree_of(number)?.root()),
+            Some(_) | None => Ok(self.chunk_tree(number)?.root()),
         }
     }
 
-    fn tree_of(&mut self, number: u32) -> LedgerResult<&PerfectTree> {
+    fn chunk_tree(&mut self, number: u32) -> LedgerResult<&PerfectTree> {
         if !self.trees.contains_key(&number) {
-            let tree = match (self.tail.chunk(number), self.journal) {
-                (Some(records), _) => PerfectTree::new(leaves(records)),
+            let tree = match (self.tail.chunk_records(number), self.journal) {
+                (Some(records), _) => PerfectTree::new(leaf_hashes(records)),
                 (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
                 (None, None) => unreachable!("an in-memory ledger retains all of its chunks"),
             };
@@ -446,6 +446,9 @@ impl Subtrees for RecordTree<'_> {
         if level == CHUNK_LEVEL {
             return self.chunk_root(chunk);
         }
-        Ok(self.tree_of(chunk)?.whole(level, offset).expect("a complete tree contains all of its subtrees"))
+        Ok(self
+            .chunk_tree(chunk)?
+            .whole(level, offset)
+            .expect("a complete tree contains all of its subtrees"))
     }
 }

@@ -125,7 +125,7 @@ impl Ledger {
         }
     }
 
-    /// Returns a page of an account's statement. See [`statement::statement`].
+    /// Returns a page of an account's statement. See [`statement::build_statement`].
     ///
     /// # Errors
     /// Same as the linked function.
@@ -169,7 +169,7 @@ impl Ledger {
             .map(|lookup| [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.covered(kind)))
     }
 
-    /// Searches for transfers. See [`search::transfers`].
+    /// Searches for transfers. See [`search::render_transfers_table`].
     ///
     /// # Errors
     /// Same as the linked function.
@@ -224,7 +224,7 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
     pub fn start_of_day(&self, date: BusinessDate) -> LedgerResult<Timestamp> {
         let period = Period::Booked { first: date, last: date };
-        self.look(move |book| statement::timestamps(&period, book).0)
+        self.look(move |book| statement::period_timestamp_range(&period, book).0)
     }
 
     /// Returns the callers that requested the given transfers. See [`actor::requested_by`].

@@ -10,7 +10,7 @@
 //! the book is kept.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::format::{Format, check_or_create};
+use crate::format::{FormatFile, check_or_create};
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
 use crate::skipped::{SkippedCommand, SkippedList, failure_error};
 use crate::stop::panic_message;
@@ -18,7 +18,7 @@ use fen_book::{Chunk, Command, Reply};
 use fen_store::checkpoint::{CheckpointError, PageStore};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
-use fen_store::wal::{Entry, LogIndex, RecoveredFrame, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{LogIndex, RecoveredFrame, SegmentNumber, Wal, WalEntry, WalOptions};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -28,7 +28,7 @@ use zerocopy::FromBytes;
 /// The subdirectory of a data directory that holds the checkpoints.
 pub const CHECKPOINT: &str = "checkpoint";
 /// The subdirectory that holds the log.
-const LOG: &str = "log";
+const LOG_DIRECTORY: &str = "log";
 
 /// The result of recovery; see [`Ledger::recovery`](crate::Ledger::recovery).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub struct MalformedEntry {
 }
 
 /// A data directory recovered into memory, before any thread is started.
-pub(crate) struct Recovered {
+pub(crate) struct RecoveredLedger {
     pub(crate) shard: Shard,
     pub(crate) store: PageStore,
     pub(crate) wal: Wal,
@@ -77,7 +77,7 @@ pub(crate) struct Recoverer {
 }
 
 /// The book as rebuilt up to and including a failed entry.
-pub(crate) struct Rebuilt {
+pub(crate) struct RebuiltShard {
     pub(crate) shard: Shard,
     /// The final result of that entry.
     pub(crate) reply: LedgerResult<Reply>,
@@ -91,8 +91,8 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
 }
 
 /// Recovers a data directory. Commands that fail an assertion are skipped; see the module documentation.
-pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<Recovered> {
-    let Format { identity } = check_or_create(disk)?;
+pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
+    let FormatFile { identity } = check_or_create(disk)?;
     let journal =
         Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|error| open_error(&error))?;
     let recoverer = Recoverer {
@@ -103,7 +103,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<Recovered> {
     };
     let mut suspect = None;
     loop {
-        let Restored { store, shard, newest_was_corrupt } = restore(disk, &recoverer.journal)?;
+        let RestoredCheckpoint { store, shard, newest_was_corrupt } = restore(disk, &recoverer.journal)?;
         let mut replay = LogReplay::of(shard, &recoverer.skipped, suspect);
         let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
         let opened = catch_unwind(AssertUnwindSafe(|| {
@@ -111,7 +111,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<Recovered> {
                 replay.replay_frame(&found)?;
                 seal_now(&mut replay.shard).map_err(|error| error.to_string())
             };
-            Wal::open(Arc::clone(disk), Path::new(LOG), &recoverer.options(), from, &mut visit)
+            Wal::open(Arc::clone(disk), Path::new(LOG_DIRECTORY), &recoverer.wal_options(), from, &mut visit)
         }));
         let (wal, found) = match opened {
             Ok(opened) => opened.map_err(|error| open_error(&error))?,
@@ -127,21 +127,21 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<Recovered> {
             cut_a_torn_write: found.torn.is_some(),
             newest_checkpoint_was_damaged: newest_was_corrupt,
         };
-        return Ok(Recovered { shard, store, wal, recovery, replayed_bytes, malformed, recoverer });
+        return Ok(RecoveredLedger { shard, store, wal, recovery, replayed_bytes, malformed, recoverer });
     }
 }
 
 impl Recoverer {
-    fn options(&self) -> WalOptions {
+    fn wal_options(&self) -> WalOptions {
         WalOptions::new(self.identity)
     }
 
     /// Rebuilds the book up to and including an entry that has just failed, from the current checkpoint and
     /// the log. The log may be written concurrently, but a checkpoint must not be.
-    pub(crate) fn rebuild(&self, entry: LogIndex) -> LedgerResult<Rebuilt> {
+    pub(crate) fn rebuild_through_entry(&self, entry: LogIndex) -> LedgerResult<RebuiltShard> {
         let mut suspect = Some(entry.get());
         loop {
-            let Restored { store, shard, newest_was_corrupt } = restore(&self.disk, &self.journal)?;
+            let RestoredCheckpoint { store, shard, newest_was_corrupt } = restore(&self.disk, &self.journal)?;
             if newest_was_corrupt {
                 return Err(LedgerError::Stopped(Arc::from(
                     "the newest checkpoint is corrupt: reopen the ledger",
@@ -156,7 +156,7 @@ impl Recoverer {
                     unsealed.extend(evict_sealed_chunks(&mut replay.shard));
                     Ok(replay.shard.applied() < entry)
                 };
-                Wal::read_from(&self.disk, Path::new(LOG), &self.options(), from, &mut visit)
+                Wal::read_from(&self.disk, Path::new(LOG_DIRECTORY), &self.wal_options(), from, &mut visit)
             }));
             match read {
                 Ok(read) => {
@@ -166,7 +166,7 @@ impl Recoverer {
                     let reply = reply.ok_or_else(|| {
                         LedgerError::Stopped(Arc::from("the log ended before the entry to be replayed"))
                     })?;
-                    return Ok(Rebuilt { shard, reply, replayed_bytes, unsealed });
+                    return Ok(RebuiltShard { shard, reply, replayed_bytes, unsealed });
                 }
                 Err(panic) => suspect = self.handle_failure(replay, &*panic)?,
             }
@@ -250,8 +250,8 @@ impl<'a> LogReplay<'a> {
     }
 
     /// Applies an entry, omitting whatever is listed as skipped. The clock advances either way.
-    fn apply(&mut self, entry: &Entry<'_>, command: &Command<'_>) -> LedgerResult<LedgerResult<Reply>> {
-        let listed = self.skipped.for_entry(entry.index.get());
+    fn apply(&mut self, entry: &WalEntry<'_>, command: &Command<'_>) -> LedgerResult<LedgerResult<Reply>> {
+        let listed = self.skipped.skipped_at_log_index(entry.index.get());
         if let Some(skipped_entry) = listed.iter().find(|listed| listed.quarantined.is_none()) {
             let no_op = Command::Unreadable { kind: entry.kind, body: entry.body };
             self.shard.apply(entry.index, &no_op, entry.timestamp)?;
@@ -265,7 +265,7 @@ impl<'a> LogReplay<'a> {
 }
 
 /// A shard restored from a checkpoint, before the log is replayed.
-struct Restored {
+struct RestoredCheckpoint {
     store: PageStore,
     shard: Shard,
     newest_was_corrupt: bool,
@@ -273,7 +273,7 @@ struct Restored {
 
 /// Restores the shard from the newest checkpoint or, if that is corrupt, from the previous one, whose log is
 /// also retained.
-fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restored> {
+fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<RestoredCheckpoint> {
     let path = Path::new(CHECKPOINT);
     let newest = PageStore::open(Arc::clone(disk), path);
     let restored = match &newest {
@@ -281,17 +281,17 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
         Err(error) => Err(open_error(error)),
     };
     let (error, is_corruption) = match (restored, newest) {
-        (Ok(shard), Ok(store)) => return Ok(Restored { store, shard, newest_was_corrupt: false }),
+        (Ok(shard), Ok(store)) => return Ok(RestoredCheckpoint { store, shard, newest_was_corrupt: false }),
         (Err(error), newest) => (error, is_corruption(newest)),
         (Ok(_), Err(_)) => unreachable!("a checkpoint that failed to open cannot have been restored"),
     };
-    let generations = PageStore::generations(disk.as_ref(), path).unwrap_or_default();
+    let generations = PageStore::list_generations(disk.as_ref(), path).unwrap_or_default();
     let previous = generations.iter().rev().nth(1).filter(|_| is_corruption);
     let older = previous.and_then(|number| PageStore::open_generation(Arc::clone(disk), path, *number).ok());
     // If the older checkpoint also fails, report the newest one's error to the operator.
     let restored = older.and_then(|store| {
         let shard = Shard::restore(&store, Arc::clone(journal)).ok()?;
-        Some(Restored { store, shard, newest_was_corrupt: true })
+        Some(RestoredCheckpoint { store, shard, newest_was_corrupt: true })
     });
     if restored.is_some() {
         tracing::warn!("{error}; falling back to the previous checkpoint and a longer replay");
@@ -319,7 +319,7 @@ pub(crate) fn checkpoint_header(store: &PageStore) -> CheckpointHeader {
 /// Seals full chunks during replay. Chunks that were sealed before the crash are only evicted.
 fn seal_now(shard: &mut Shard) -> LedgerResult<()> {
     for chunk in shard.take_full_chunks() {
-        if shard.journal().chunks() <= chunk.number {
+        if shard.journal().sealed_chunk_count() <= chunk.number {
             shard
                 .journal()
                 .seal(&chunk, &touched_ids(&chunk))
@@ -337,7 +337,7 @@ fn evict_sealed_chunks(shard: &mut Shard) -> Vec<Arc<Chunk>> {
     let mut unsealed = Vec::new();
     for chunk in shard.take_full_chunks() {
         let number = chunk.number;
-        if shard.journal().chunks() > number {
+        if shard.journal().sealed_chunk_count() > number {
             drop(chunk);
             shard.chunk_is_sealed(number);
         } else {

@@ -37,7 +37,7 @@ pub struct TrialBalanceLine {
 }
 
 impl TrialBalanceLine {
-    fn add(&mut self, account: &Account) {
+    fn add_account(&mut self, account: &Account) {
         let (ledger, code) = (account.ledger.get(), account.code.get());
         let is_control = account.id.get() >> 64 == u128::from(u64::MAX);
         let role = code.checked_sub(CONTROL_CODE).filter(|_| is_control);
@@ -142,7 +142,7 @@ pub struct TrialBalance {
 impl TrialBalance {
     /// Adds an account.
     pub fn add(&mut self, account: &Account) {
-        self.lines.entry((account.ledger.get(), account.code.get())).or_default().add(account);
+        self.lines.entry((account.ledger.get(), account.code.get())).or_default().add_account(account);
     }
 
     /// Merges a line from another shard. None of its accounts may also be added here.
@@ -172,7 +172,7 @@ impl FromIterator<Account> for TrialBalance {
             if let Some(finished_run) = run.take_if(|line| (line.ledger, line.code) != kind) {
                 balance.include(&finished_run);
             }
-            run.get_or_insert_default().add(&account);
+            run.get_or_insert_default().add_account(&account);
         }
         if let Some(last) = run {
             balance.include(&last);

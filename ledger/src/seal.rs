@@ -1,7 +1,7 @@
 //! The seal thread, which turns full chunks into segments.
 
 use crate::error::{LedgerError, error_message};
-use crate::notification::Notification;
+use crate::notification::ApplyNotification;
 use crate::shard::touched_ids;
 use crossbeam_channel::{Receiver, Sender};
 use fen_book::Chunk;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// The state of the seal thread.
 pub(crate) struct Sealer {
     pub(crate) journal: Arc<Journal>,
-    pub(crate) notifications: Sender<Notification>,
+    pub(crate) notifications: Sender<ApplyNotification>,
     pub(crate) sealed: Sender<u32>,
     /// Wakes the maintenance thread.
     pub(crate) wake_maintenance: Sender<()>,
@@ -38,10 +38,10 @@ impl Sealer {
             if let Err(error) = sealed {
                 let _disconnected = self
                     .notifications
-                    .send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
+                    .send(ApplyNotification::StorageFailed(LedgerError::Stopped(error_message(&error))));
                 return;
             }
-            let _disconnected = self.notifications.send(Notification::ChunkSealed(number));
+            let _disconnected = self.notifications.send(ApplyNotification::ChunkSealed(number));
             let _no_waiter = self.sealed.try_send(number);
             let _already_awake = self.wake_maintenance.try_send(());
             let _already_awake = self.wake_indexer.try_send(());

@@ -15,7 +15,7 @@ use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::lookup::{accounts_of, customer_of, sealed_transfers};
 use crate::past::Past;
-use crate::statement::{LINES_MAX, Period, StatementQuery, statement, timestamps};
+use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
 use fen_book::clearing::as_submitted;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter,
@@ -65,7 +65,7 @@ impl<T: PartialOrd + Copy> Bounds<T> {
     }
 
     /// Returns the value if the bounds match exactly one.
-    fn single(&self) -> Option<T> {
+    fn single_value(&self) -> Option<T> {
         let single = self.0.as_ref().filter(|bounds| bounds.start() == bounds.end());
         single.map(|bounds| *bounds.start())
     }
@@ -154,23 +154,23 @@ impl TransferSearch {
             && self.timestamp.contains(&transfer.timestamp)
     }
 
-    fn limit(&self) -> u32 {
+    fn capped_limit(&self) -> u32 {
         self.limit.min(FOUND_MAX)
     }
 
     fn is_full(&self, found: &[Transfer]) -> bool {
-        found.len() >= usize::try_from(self.limit()).unwrap_or(usize::MAX)
+        found.len() >= usize::try_from(self.capped_limit()).unwrap_or(usize::MAX)
     }
 
     /// Returns the part of the search that segment zone maps and block columns can evaluate.
     fn coarse_filter(&self) -> QueryFilter {
-        let timestamps = self.timestamps();
+        let timestamps = self.timestamp_bounds();
         QueryFilter {
-            user_data_128: self.user_data_128.single().unwrap_or_default(),
-            user_data_64: self.user_data_64.single().unwrap_or_default(),
-            user_data_32: self.user_data_32.single().unwrap_or_default(),
-            ledger: self.ledger.single().map_or(0, LedgerCode::get),
-            code: self.code.single().map_or(0, Code::get),
+            user_data_128: self.user_data_128.single_value().unwrap_or_default(),
+            user_data_64: self.user_data_64.single_value().unwrap_or_default(),
+            user_data_32: self.user_data_32.single_value().unwrap_or_default(),
+            ledger: self.ledger.single_value().map_or(0, LedgerCode::get),
+            code: self.code.single_value().map_or(0, Code::get),
             timestamp_min: timestamps.0,
             timestamp_max: timestamps.1,
             limit: u32::MAX,
@@ -178,7 +178,7 @@ impl TransferSearch {
         }
     }
 
-    fn timestamps(&self) -> (Timestamp, Timestamp) {
+    fn timestamp_bounds(&self) -> (Timestamp, Timestamp) {
         let bounds = self.timestamp.0.as_ref();
         let highest = |timestamp: Timestamp| timestamp.min(fen_book::TIMESTAMP_MAX);
         bounds.map_or((Timestamp::ZERO, Timestamp::ZERO), |bounds| (*bounds.start(), highest(*bounds.end())))
@@ -279,7 +279,7 @@ impl AccountSearch {
         let account_at =
             |slot: u32| fen_book::accounts::client_view(&book.accounts().read(AccountSlot::new(slot)));
         let is_match = |account: &Account| self.matches(account) && book.accounts().serves(account.id);
-        let slots = self.slots(book);
+        let slots = self.slots_in_time_bounds(book);
         match self.direction {
             Direction::OldestFirst => slots.map(account_at).filter(is_match).take(limit).collect(),
             Direction::NewestFirst => slots.rev().map(account_at).filter(is_match).take(limit).collect(),
@@ -288,7 +288,7 @@ impl AccountSearch {
 
     /// Returns the slots of the accounts opened within the time bounds. Timestamps increase with the slot, so
     /// a page costs only the accounts that it scans.
-    fn slots(&self, book: &Book) -> Range<u32> {
+    fn slots_in_time_bounds(&self, book: &Book) -> Range<u32> {
         let count = u32::try_from(book.accounts().len()).unwrap_or(u32::MAX);
         let timestamp = |slot: u32| book.accounts().read(AccountSlot::new(slot)).timestamp;
         let first_where = |is_past: &dyn Fn(Timestamp) -> bool| {
@@ -310,7 +310,7 @@ impl AccountSearch {
 }
 
 fn scan_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
-    let limit = usize::try_from(search.limit()).unwrap_or(usize::MAX);
+    let limit = usize::try_from(search.capped_limit()).unwrap_or(usize::MAX);
     let is_match = |record: &&Transfer| search.matches(record);
     let chunks = book.tail().chunks();
     match search.direction {
@@ -335,7 +335,7 @@ pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Tim
         Period::Valued { first, last } => Period::Booked { first, last },
         Period::Stamps { .. } | Period::Booked { .. } => period,
     };
-    let (first, end) = history.look(move |book| timestamps(&period, book))?;
+    let (first, end) = history.look(move |book| period_timestamp_range(&period, book))?;
     Ok((first..=end.map_or(Timestamp::MAX, |end| Timestamp::new(end.get().saturating_sub(1)))).into())
 }
 
@@ -376,7 +376,7 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
     }
     let account = search.account_id.or(search.debit_account_id).or(search.credit_account_id);
     if let Some(account) = account {
-        return entries(history, account, search);
+        return search_account_entries(history, account, search);
     }
     let owned_search = search.clone();
     let (tail, below) = history.look(move |book| (scan_tail(book, &owned_search), book.tail_start()))?;
@@ -400,17 +400,17 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
     if !search.direction.is_reversed() {
         found.extend(tail);
     }
-    found.truncate(usize::try_from(search.limit()).unwrap_or(usize::MAX));
+    found.truncate(usize::try_from(search.capped_limit()).unwrap_or(usize::MAX));
     Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }
 
 /// Returns the entries of one account that match a search.
-fn entries(
+fn search_account_entries(
     history: &impl Past,
     account_id: AccountId,
     search: &TransferSearch,
 ) -> LedgerResult<FoundTransfers> {
-    let (min, max) = search.timestamps();
+    let (min, max) = search.timestamp_bounds();
     let (direction, limit) = (search.direction, LINES_MAX);
     let period = Period::Stamps { min, max };
     let mut request = StatementQuery { account_id, period, direction, after: None, limit };
@@ -423,6 +423,6 @@ fn entries(
             break;
         }
     }
-    found.truncate(usize::try_from(search.limit()).unwrap_or(usize::MAX));
+    found.truncate(usize::try_from(search.capped_limit()).unwrap_or(usize::MAX));
     Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }

@@ -78,7 +78,7 @@ struct DayEndWork {
 }
 
 impl DayEndWork {
-    fn add(&mut self, chunk: &DayEndReply, records: u64) {
+    fn add_chunk(&mut self, chunk: &DayEndReply, records: u64) {
         self.in_progress += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
         if chunk.is_done {
             self.done += std::mem::take(&mut self.in_progress);
@@ -112,7 +112,7 @@ impl Shard {
         others: &mut PageVisitor<'_>,
     ) -> LedgerResult<Self> {
         let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(error_message(error));
-        if store.generation() == 0 {
+        if store.generation_number() == 0 {
             let next_to_seal = 0;
             let (applied, replay_from) = (LogIndex::new(0), SegmentNumber::FIRST);
             return Ok(Self {
@@ -139,7 +139,7 @@ impl Shard {
             )));
         }
         let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
-        let (generation, marker) = (store.hold(), store.corruption_marker());
+        let (generation, marker) = (store.hold_current(), store.corruption_marker());
         verify_retired(&generation, &marker).map_err(|error| load_error(&error))?;
         let skipped = restore.skip_retired(page_source(Arc::clone(&generation), &marker));
         let skipped = skipped.map_err(|reason| open_error(&reason))?;
@@ -149,7 +149,7 @@ impl Shard {
         let loaded = generation.load_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
         loaded.map_err(|error| load_error(&error))?;
         let book = restore.finish().map_err(|reason| open_error(&reason))?;
-        let sealed = journal.chunks();
+        let sealed = journal.sealed_chunk_count();
         if sealed < header.book.chunk {
             return Err(open_error(&format!(
                 "the journal has {sealed} segments, the checkpoint needs {}: restore the missing ones from a backup",
@@ -212,7 +212,7 @@ impl Shard {
         let reply = self.with_storage(|shard| shard.book.apply(command, timestamp, &prefetch))?;
         self.applied = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
-            self.day_end_work.add(chunk, self.book.tail().next_number().get() - first.get());
+            self.day_end_work.add_chunk(chunk, self.book.tail().next_number().get() - first.get());
         }
         Ok(reply)
     }
@@ -254,7 +254,7 @@ impl Shard {
 
     /// Loads the stored records that a command refers to.
     fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
-        if self.journal.chunks() == 0 {
+        if self.journal.sealed_chunk_count() == 0 {
             return Ok(Prefetch::empty());
         }
         let (mut referenced, mut repairs) = (Named::by(command), 0);
@@ -338,7 +338,7 @@ impl Shard {
 
     /// Evicts a chunk that the journal has sealed.
     pub fn chunk_is_sealed(&mut self, number: u32) {
-        assert!(self.journal.chunks() > number, "a chunk must be sealed before it is evicted");
+        assert!(self.journal.sealed_chunk_count() > number, "a chunk must be sealed before it is evicted");
         self.book.forget_chunk(number);
     }
 

@@ -30,9 +30,9 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-const NAME: &str = "PASSED_OVER";
+const LIST_FILE_NAME: &str = "PASSED_OVER";
 const TEMP_NAME: &str = "PASSED_OVER.new";
-const HEADER: &str = "fen passed over, format 1";
+const LIST_FILE_HEADER: &str = "fen passed over, format 1";
 /// The operation name of a day-end.
 const DAY_END: &str = "day_end";
 /// Maximum length of a stored reason.
@@ -62,7 +62,7 @@ pub struct SkippedCommand {
 impl SkippedCommand {
     /// Creates an entry for a command before it is known to fail.
     pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
-        let (op, digest) = (op(command).to_owned(), digest(command));
+        let (op, digest) = (op(command).to_owned(), hash_command(command));
         Self { entry, op, reason: String::new(), quarantined: None, set_aside: None, digest }
     }
 
@@ -146,7 +146,7 @@ impl SkippedList {
     }
 
     /// Returns the entries for a log index. A day-end may have several.
-    pub(crate) fn for_entry(&self, entry: u64) -> Vec<SkippedCommand> {
+    pub(crate) fn skipped_at_log_index(&self, entry: u64) -> Vec<SkippedCommand> {
         if !self.has_any.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -154,11 +154,11 @@ impl SkippedList {
     }
 
     /// Returns the error with which a resent failing command is rejected.
-    pub(crate) fn rejection(&self, body: &Body) -> Option<LedgerError> {
+    pub(crate) fn error_if_previously_failed(&self, body: &Body) -> Option<LedgerError> {
         if !self.has_any.load(Ordering::Acquire) {
             return None;
         }
-        let command_digest = digest(&body.command());
+        let command_digest = hash_command(&body.command());
         let known = self
             .all()
             .into_iter()
@@ -195,8 +195,9 @@ pub(crate) fn failure_error(listed: &SkippedCommand) -> LedgerError {
 }
 
 fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
-    let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(Arc::from(format!("{NAME}: {error}")));
-    let file = match disk.open(Path::new(NAME)) {
+    let open_error =
+        |error: &dyn std::fmt::Display| LedgerError::Open(Arc::from(format!("{LIST_FILE_NAME}: {error}")));
+    let file = match disk.open(Path::new(LIST_FILE_NAME)) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         Err(error) => return Err(open_error(&error)),
@@ -206,7 +207,7 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
     file.read_at(&mut text, 0).map_err(|error| open_error(&error))?;
     let text = String::from_utf8_lossy(&text);
     let mut lines = text.lines();
-    if lines.next() != Some(HEADER) {
+    if lines.next() != Some(LIST_FILE_HEADER) {
         return Err(open_error(&"unsupported format: use a newer release"));
     }
     let line =
@@ -215,7 +216,7 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
 }
 
 fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
-    let lines = [HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
+    let lines = [LIST_FILE_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
     let text: String = lines.map(|line| line + "\n").collect();
     match disk.remove(Path::new(TEMP_NAME)) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
@@ -224,11 +225,11 @@ fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
     let file = disk.create(Path::new(TEMP_NAME))?;
     file.write_at(text.as_bytes(), 0)?;
     file.sync()?;
-    disk.rename(Path::new(TEMP_NAME), Path::new(NAME))?;
+    disk.rename(Path::new(TEMP_NAME), Path::new(LIST_FILE_NAME))?;
     disk.sync_dir(Path::new(""))
 }
 
-fn digest(command: &Command<'_>) -> [u8; 32] {
+fn hash_command(command: &Command<'_>) -> [u8; 32] {
     let (kind, body) = command.encode();
     Sha256::new().chain_update(kind.to_le_bytes()).chain_update(body).finalize().into()
 }

@@ -115,7 +115,7 @@ pub struct Statement {
 
 /// One end of a period.
 #[derive(Clone, Copy)]
-pub(crate) enum Bound {
+pub(crate) enum PeriodBound {
     /// A specific record.
     Number(RecordNumber),
     /// The first sealed record at or after this timestamp.
@@ -128,7 +128,7 @@ struct TailStatement {
     slot: AccountSlot,
     newest_sealed: Option<u32>,
     tail_start: RecordNumber,
-    bounds: [Bound; 2],
+    bounds: [PeriodBound; 2],
     /// The account's balances after its last sealed entry.
     closing_sealed: Option<Balances>,
     /// The account's balances at each bound, if the tail determines them.
@@ -139,37 +139,37 @@ struct TailStatement {
     value_dates: BTreeMap<TransferId, BusinessDate>,
 }
 
-pub(crate) fn bound(book: &Book, timestamp: Timestamp) -> Bound {
+pub(crate) fn bound_at_timestamp(book: &Book, timestamp: Timestamp) -> PeriodBound {
     match book.tail_number_at_timestamp(timestamp) {
-        Some(number) => Bound::Number(number),
-        None if timestamp.is_zero() || book.tail_start().is_zero() => Bound::Number(RecordNumber::ZERO),
-        None => Bound::Timestamp(timestamp),
+        Some(number) => PeriodBound::Number(number),
+        None if timestamp.is_zero() || book.tail_start().is_zero() => PeriodBound::Number(RecordNumber::ZERO),
+        None => PeriodBound::Timestamp(timestamp),
     }
 }
 
-fn after(timestamp: Timestamp) -> Timestamp {
+fn timestamp_successor(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 
-fn day(date: BusinessDate) -> Day {
+fn business_date_to_day(date: BusinessDate) -> Day {
     Day::from_number(date.get()).unwrap_or(Day::MAX)
 }
 
 /// Returns a period's first timestamp and its exclusive end, which is `None` if the period is open-ended.
-pub(crate) fn timestamps(period: &Period, book: &Book) -> (Timestamp, Option<Timestamp>) {
+pub(crate) fn period_timestamp_range(period: &Period, book: &Book) -> (Timestamp, Option<Timestamp>) {
     let days = book.loans().days();
-    let close = |day: Day| days.close_of(day, book.clock()).map(after);
+    let close = |day: Day| days.close_of(day, book.clock()).map(timestamp_successor);
     match period {
         Period::All => (Timestamp::ZERO, None),
-        Period::Stamps { min, max } => (*min, (!max.is_zero()).then(|| after(*max))),
-        Period::Booked { first, last } => (day_start(*first, &close), close(day(*last))),
+        Period::Stamps { min, max } => (*min, (!max.is_zero()).then(|| timestamp_successor(*max))),
+        Period::Booked { first, last } => (day_start(*first, &close), close(business_date_to_day(*last))),
         Period::Valued { first, .. } => (day_start(*first, &close), None),
     }
 }
 
 /// Returns the first timestamp of a day, or the maximum timestamp for a future day.
 fn day_start(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> Timestamp {
-    match day(first).plus_days(-1) {
+    match business_date_to_day(first).plus_days(-1) {
         Some(before) => close(before).unwrap_or(Timestamp::MAX),
         None => Timestamp::ZERO,
     }
@@ -177,7 +177,7 @@ fn day_start(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> 
 
 impl StatementQuery {
     /// Returns a filter for all debit and credit lines.
-    fn filter(&self) -> AccountFilter {
+    fn account_filter(&self) -> AccountFilter {
         AccountFilter {
             account_id: self.account_id,
             debits: true,
@@ -210,31 +210,31 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
     let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
     if let Some(cursor) = &request.after {
-        cursor.check(request.account_id, request.direction)?;
+        cursor.ensure_matches_query(request.account_id, request.direction)?;
         if cursor.number >= book.tail_start() {
             cursor.check_record(book.tail_record(cursor.number))?;
         }
     }
     let days = book.loans().days().clone();
-    let (first, end) = timestamps(&request.period, book);
+    let (first, end) = period_timestamp_range(&request.period, book);
     let end = match end {
-        Some(timestamp) => bound(book, timestamp),
-        None => Bound::Number(book.tail().next_number()),
+        Some(timestamp) => bound_at_timestamp(book, timestamp),
+        None => PeriodBound::Number(book.tail().next_number()),
     };
-    let bounds = [bound(book, first), end];
+    let bounds = [bound_at_timestamp(book, first), end];
     let bound_balances = bounds.map(|bound| match bound {
-        Bound::Number(number) => book.tail_balances_before(slot, number),
-        Bound::Timestamp(_) => None,
+        PeriodBound::Number(number) => book.tail_balances_before(slot, number),
+        PeriodBound::Timestamp(_) => None,
     });
     let tail = match bounds {
-        [_, Bound::Timestamp(_)] => Vec::new(),
-        [first, Bound::Number(end)] => {
+        [_, PeriodBound::Timestamp(_)] => Vec::new(),
+        [first, PeriodBound::Number(end)] => {
             let first = match first {
-                Bound::Number(number) => number,
-                Bound::Timestamp(_) => RecordNumber::ZERO,
+                PeriodBound::Number(number) => number,
+                PeriodBound::Timestamp(_) => RecordNumber::ZERO,
             };
             let numbers = request.after_cursor(first..end);
-            book.tail_entries(&request.filter(), &numbers, |_record| true)
+            book.tail_entries(&request.account_filter(), &numbers, |_record| true)
         }
     };
     Ok(Some(TailStatement {
@@ -258,7 +258,7 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
 /// does not belong to this statement.
 pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
     if let Period::Valued { first, last } = request.period {
-        return by_value::by_value(history, request, (first, last));
+        return by_value::page_by_value_date(history, request, (first, last));
     }
     let owned_request = *request;
     let tail_part = history.look(move |book| read_tail(book, &owned_request))??;
@@ -276,7 +276,8 @@ fn finish(
     request: &StatementQuery,
 ) -> LedgerResult<Statement> {
     let (days, value_dates) = (tail_part.days, tail_part.value_dates);
-    let mut page = Page { limit: request.limit.min(LINES_MAX), days, value_dates, lines: Vec::new() };
+    let mut page =
+        StatementPageBuilder { limit: request.limit.min(LINES_MAX), days, value_dates, lines: Vec::new() };
     let (account, mut errors) = (tail_part.account, Vec::new());
     let mut bound_balances = tail_part.bound_balances;
     match journal.filter(|_| !tail_part.tail_start.is_zero()) {
@@ -284,15 +285,15 @@ fn finish(
         Some(journal) => {
             let sealed_cursor = request.after.filter(|cursor| cursor.number < tail_part.tail_start);
             if let Some(cursor) = sealed_cursor {
-                match journal.record(cursor.number) {
+                match journal.read_record(cursor.number) {
                     Ok(record) => cursor.check_record(Some(&record))?,
                     // Trust the cursor, and return the entries beyond the corruption.
                     Err(error) => errors.push(error_message(&error)),
                 }
             }
             let numbers = tail_part.bounds.map(|bound| match bound {
-                Bound::Number(number) => number..number,
-                Bound::Timestamp(timestamp) => journal.numbers_at_timestamp(timestamp),
+                PeriodBound::Number(number) => number..number,
+                PeriodBound::Timestamp(timestamp) => journal.numbers_at_timestamp(timestamp),
             });
             for (bound_balances, numbers) in bound_balances.iter_mut().zip(&numbers) {
                 if bound_balances.is_none() {
@@ -317,10 +318,10 @@ fn finish(
             let sealed = EntriesQuery {
                 slot: tail_part.slot,
                 newest_chunk: tail_part.newest_sealed,
-                filter: AccountFilter { limit: u32::MAX, ..request.filter() },
+                filter: AccountFilter { limit: u32::MAX, ..request.account_filter() },
                 numbers,
                 closing: tail_part.closing_sealed,
-                expected_count: request.filter().limit,
+                expected_count: request.account_filter().limit,
             };
             match request.direction {
                 Direction::NewestFirst => {
@@ -334,20 +335,20 @@ fn finish(
             }
         }
     }
-    let next = page.end(request);
+    let next = page.finish_page(request);
     let [opening, closing] = bound_balances;
     Ok(Statement { account, opening, closing, lines: page.lines, next, faults: dedup_messages(errors) })
 }
 
 /// A page being filled.
-struct Page {
+struct StatementPageBuilder {
     limit: u32,
     days: BankDays,
     value_dates: BTreeMap<TransferId, BusinessDate>,
     lines: Vec<StatementLine>,
 }
 
-impl Page {
+impl StatementPageBuilder {
     /// Returns whether the page has one line more than its limit, which means that there is a next page.
     fn is_full(&self) -> bool {
         self.lines.len() > usize::try_from(self.limit).unwrap_or(usize::MAX)
@@ -390,7 +391,7 @@ impl Page {
     }
 
     /// Finishes the page and returns the cursor of the next one, if any.
-    fn end(&mut self, request: &StatementQuery) -> Option<Cursor> {
+    fn finish_page(&mut self, request: &StatementQuery) -> Option<Cursor> {
         if !self.is_full() {
             return None;
         }

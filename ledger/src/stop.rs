@@ -27,7 +27,7 @@ impl StopReason {
     }
 
     /// Returns the error for a caller whose command or query received no reply.
-    pub(crate) fn error(&self) -> LedgerError {
+    pub(crate) fn wait_for_error(&self) -> LedgerError {
         let (reason, changed) = &*self.0;
         let reason = reason.lock().unwrap_or_else(PoisonError::into_inner);
         let waited = changed.wait_timeout_while(reason, REASON_TIMEOUT, |reason| reason.is_none());
@@ -83,9 +83,12 @@ mod tests {
             panic!("debits equal credits");
         });
         assert!(receiver.recv().is_err());
-        assert!(stop.error().to_string().contains("debits equal credits"));
+        assert!(stop.wait_for_error().to_string().contains("debits equal credits"));
         thread.unwrap().join().unwrap();
         stop.record(LedgerError::ClockAtItsEnd);
-        assert!(stop.error().to_string().contains("debits equal credits"), "the first reason is retained");
+        assert!(
+            stop.wait_for_error().to_string().contains("debits equal credits"),
+            "the first reason is retained"
+        );
     }
 }

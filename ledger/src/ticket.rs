@@ -21,7 +21,7 @@ impl Ticket {
     /// # Errors
     /// May return any [`LedgerError`](crate::LedgerError).
     pub fn wait(self) -> LedgerResult<Reply> {
-        self.receiver.recv().map_err(|_| self.stop.error())?
+        self.receiver.recv().map_err(|_| self.stop.wait_for_error())?
     }
 
     /// Returns the reply if it arrives by `deadline`. The reply is delivered only once, so do not call this
@@ -33,7 +33,7 @@ impl Ticket {
         match self.receiver.recv_deadline(deadline) {
             Ok(result) => result.map(Some),
             Err(oneshot::RecvTimeoutError::Timeout) => Ok(None),
-            Err(oneshot::RecvTimeoutError::Disconnected) => Err(self.stop.error()),
+            Err(oneshot::RecvTimeoutError::Disconnected) => Err(self.stop.wait_for_error()),
         }
     }
 }
@@ -59,6 +59,6 @@ impl<T> Future for Coming<T> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<LedgerResult<T>> {
         let result = Pin::new(&mut self.receiver).poll(context);
-        result.map(|result| result.unwrap_or_else(|_| Err(self.stop.error())))
+        result.map(|result| result.unwrap_or_else(|_| Err(self.stop.wait_for_error())))
     }
 }

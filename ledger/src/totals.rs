@@ -42,7 +42,7 @@ impl Total {
 impl fmt::Display for Total {
     /// Formats the sum as a decimal number of any length.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut limbs = [self.high >> 64, self.high & LIMB, self.low >> 64, self.low & LIMB];
+        let mut limbs = [self.high >> 64, self.high & LIMB_MASK, self.low >> 64, self.low & LIMB_MASK];
         let mut digits = Vec::new();
         while limbs.iter().any(|limb| *limb != 0) || digits.is_empty() {
             let mut remainder = 0u128;
@@ -71,10 +71,11 @@ impl std::str::FromStr for Total {
         for digit in text.bytes() {
             // Multiply by ten and add the digit, on 64-bit limbs.
             let mut carry = u128::from(digit - b'0');
-            let mut limbs = [total.low & LIMB, total.low >> 64, total.high & LIMB, total.high >> 64];
+            let mut limbs =
+                [total.low & LIMB_MASK, total.low >> 64, total.high & LIMB_MASK, total.high >> 64];
             for limb in &mut limbs {
                 let value = *limb * 10 + carry;
-                *limb = value & LIMB;
+                *limb = value & LIMB_MASK;
                 carry = value >> 64;
             }
             if carry > 0 {
@@ -86,7 +87,7 @@ impl std::str::FromStr for Total {
     }
 }
 
-const LIMB: u128 = 0xffff_ffff_ffff_ffff;
+const LIMB_MASK: u128 = 0xffff_ffff_ffff_ffff;
 
 /// The trial balance of one ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -105,7 +106,7 @@ pub struct LedgerTotals {
 
 impl LedgerTotals {
     /// Adds an account's balances to the totals.
-    pub(crate) fn add(&mut self, account: &Account) {
+    pub(crate) fn add_account(&mut self, account: &Account) {
         self.accounts += 1;
         self.debits_posted.add(account.debits_posted);
         self.credits_posted.add(account.credits_posted);

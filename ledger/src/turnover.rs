@@ -14,7 +14,7 @@
 use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::past::Past;
-use crate::statement::{LINES_MAX, Period, StatementQuery, statement, timestamps};
+use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
 use crate::totals::Total;
 use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Timestamp, Transfer};
 use fen_store::segment::CodeFlow;
@@ -80,28 +80,28 @@ pub struct Turnovers {
 
 /// A timestamp interval that is reported as one unit: its date, its first timestamp and its exclusive end.
 #[derive(Clone, Copy)]
-struct Interval {
+struct ReportingInterval {
     date: Option<BusinessDate>,
     first: Timestamp,
     end: Timestamp,
 }
 
 /// The accumulator of a turnover query.
-struct Tally {
+struct TurnoverAccumulator {
     query: TurnoverQuery,
-    intervals: Vec<Interval>,
+    intervals: Vec<ReportingInterval>,
     sums: BTreeMap<(usize, u32, u16), Turnover>,
 }
 
-fn intervals(book: &Book, query: &TurnoverQuery) -> Vec<Interval> {
-    let (first, end) = timestamps(&by_booking_date(&query.period), book);
+fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInterval> {
+    let (first, end) = period_timestamp_range(&by_booking_date(&query.period), book);
     let end = end.unwrap_or(Timestamp::MAX);
     if query.split == Split::Whole {
-        return vec![Interval { date: None, first, end }];
+        return vec![ReportingInterval { date: None, first, end }];
     }
     let (days, clock) = (book.loans().days(), book.clock());
     let earliest = earliest_timestamp(book);
-    let mut intervals: Vec<Interval> = Vec::new();
+    let mut intervals: Vec<ReportingInterval> = Vec::new();
     let last = Timestamp::new(clock.get().min(end.get().saturating_sub(1)));
     let mut day = Day::from_number(days.day_of(last).get());
     let mut interval_end = end;
@@ -111,7 +111,7 @@ fn intervals(book: &Book, query: &TurnoverQuery) -> Vec<Interval> {
         let day_start = close.map_or(Timestamp::ZERO, |close| Timestamp::new(close.get().saturating_add(1)));
         if day_start < interval_end {
             let date = Some(BusinessDate::new(today.number()));
-            intervals.push(Interval { date, first: day_start.max(first), end: interval_end });
+            intervals.push(ReportingInterval { date, first: day_start.max(first), end: interval_end });
             interval_end = day_start;
         }
         if day_start <= earliest {
@@ -136,12 +136,12 @@ fn earliest_timestamp(book: &Book) -> Timestamp {
     if accounts.is_empty() { Timestamp::MAX } else { accounts.get(AccountSlot::new(0)).timestamp }
 }
 
-impl Tally {
+impl TurnoverAccumulator {
     fn new(book: &Book, query: &TurnoverQuery) -> Self {
-        Self { query: *query, intervals: intervals(book, query), sums: BTreeMap::new() }
+        Self { query: *query, intervals: reporting_intervals(book, query), sums: BTreeMap::new() }
     }
 
-    fn add(&mut self, interval: usize, flow: &CodeFlow) {
+    fn add_flow(&mut self, interval: usize, flow: &CodeFlow) {
         let query = &self.query;
         let is_match = query.ledger.is_none_or(|ledger| ledger == flow.ledger)
             && query.code.is_none_or(|code| code == flow.code);
@@ -158,12 +158,13 @@ impl Tally {
     }
 
     fn add_record(&mut self, record: &Transfer) {
-        let flow = CodeFlow::of(record.ledger.get(), record.code.get(), record.flags, record.amount);
+        let flow =
+            CodeFlow::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         let timestamp = record.timestamp;
         let index = self.intervals.partition_point(|interval| interval.end <= timestamp);
         let is_in_interval = self.intervals.get(index).is_some_and(|interval| interval.first <= timestamp);
         if let Some(flow) = flow.filter(|_| is_in_interval) {
-            self.add(index, &flow);
+            self.add_flow(index, &flow);
         }
     }
 
@@ -188,7 +189,7 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
     }
     let query = *query;
     let (mut tally, tail_start) = history.look(move |book| {
-        let mut tally = Tally::new(book, &query);
+        let mut tally = TurnoverAccumulator::new(book, &query);
         tally.add_tail(book);
         (tally, book.tail_start())
     })?;
@@ -199,7 +200,7 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
         let [first, end] =
             [interval.first, interval.end].map(|timestamp| journal.numbers_at_timestamp(timestamp));
         let numbers = first.start.min(tail_start)..end.end.min(tail_start);
-        let errors_found = journal.flows(&numbers, |flow| tally.add(index, flow));
+        let errors_found = journal.for_each_flow(&numbers, |flow| tally.add_flow(index, flow));
         errors.extend(errors_found.iter().map(|error| error_message(error)));
     }
     Ok(tally.into_report(errors))
@@ -211,7 +212,7 @@ fn account_turnover(
     query: &TurnoverQuery,
 ) -> LedgerResult<Turnovers> {
     let owned_query = *query;
-    let mut tally = history.look(move |book| Tally::new(book, &owned_query))?;
+    let mut tally = history.look(move |book| TurnoverAccumulator::new(book, &owned_query))?;
     let mut page = StatementQuery {
         account_id,
         period: by_booking_date(&query.period),

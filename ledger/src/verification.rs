@@ -62,7 +62,7 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
     pub fn digest(&self) -> LedgerResult<[u8; 32]> {
         match &self.backend {
-            Backend::Memory(memory) => Ok(digest::digest(&lock_and_expire(memory)?.book, &[])),
+            Backend::Memory(memory) => Ok(digest::compute_book_digest(&lock_and_expire(memory)?.book, &[])),
             Backend::Durable(durable) => durable.read(Shard::digest),
         }
     }

@@ -53,7 +53,7 @@ fn post(ledger: &Ledger, ids: std::ops::Range<u128>, accounts: u128) {
 }
 
 fn generation(disk: &MemoryDisk) -> u64 {
-    PageStore::generations(disk, Path::new("checkpoint")).unwrap().last().copied().unwrap_or(0)
+    PageStore::list_generations(disk, Path::new("checkpoint")).unwrap().last().copied().unwrap_or(0)
 }
 
 /// Posts transfers until a checkpoint has been written. Returns the next unused id.
@@ -89,7 +89,7 @@ fn checkpoint_survives_a_full_disk() {
     post_until_checkpoint(&disk, &ledger, next);
     let digest = ledger.digest().unwrap();
     drop(ledger);
-    disk.crash(7);
+    disk.simulate_power_loss(7);
     let ledger = open(&disk).unwrap();
     assert!(ledger.recovery().checkpoint_index > 0);
     assert_eq!(ledger.digest().unwrap(), digest);
@@ -155,7 +155,7 @@ fn a_ledger_closes_on_a_full_disk() {
     let digest = ledger.digest().unwrap();
     drop(ledger);
     disk.set_capacity(None);
-    disk.crash(1);
+    disk.simulate_power_loss(1);
     assert_eq!(open(&disk).unwrap().digest().unwrap(), digest);
 }
 
@@ -165,7 +165,7 @@ fn corrupt_checkpoint(disk: &MemoryDisk, generation: u64) {
     let mut store = PageStore::open_generation(shared, Path::new("checkpoint"), generation).unwrap();
     let current = store.current();
     let (_, location) = current.pages().next().unwrap();
-    assert!(disk.flip(Path::new("checkpoint/pages"), location.offset() + 99, 2));
+    assert!(disk.flip_bit(Path::new("checkpoint/pages"), location.offset() + 99, 2));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn corrupt_checkpoint_falls_back_to_the_previous_one() {
     // Restart twice, because the log must still reach back far enough after a restart.
     for seed in 0..2 {
         drop(ledger);
-        disk.crash(seed);
+        disk.simulate_power_loss(seed);
         ledger = open(&disk).unwrap();
         assert!(!ledger.recovery().newest_checkpoint_was_damaged);
     }
@@ -219,9 +219,9 @@ fn bit_rot_in_last_command_is_not_mistaken_for_a_torn_write() {
     let mut head = vec![0; 1 << 20];
     disk.open(path).unwrap().read_at(&mut head, 0).unwrap();
     let offset = head.windows(16).position(|window| window == id.to_le_bytes()).unwrap();
-    assert!(disk.flip(path, offset as u64, 0));
+    assert!(disk.flip_bit(path, offset as u64, 0));
     let error = open(&disk).err().unwrap().to_string();
     assert!(error.contains("00000000000000000001.wal is corrupt at byte"), "{error}");
-    assert!(disk.flip(path, offset as u64, 0));
+    assert!(disk.flip_bit(path, offset as u64, 0));
     assert_eq!(open(&disk).unwrap().lookup_transfers(&[TransferId::new(id)]).unwrap().len(), 1);
 }

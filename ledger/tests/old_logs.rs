@@ -13,7 +13,7 @@ use fen_ledger::{
     LoanCommand, Options, SystemClock, Timestamp, Transfer, TransferId,
 };
 use fen_store::disk::{Disk, MemoryDisk};
-use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalOptions};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -42,10 +42,10 @@ fn write_log(disk: &MemoryDisk, entries: &[(u16, Vec<u8>)]) {
     for (index, (kind, body)) in (1_u64..).zip(entries) {
         let timestamp = Timestamp::new(index * 1_000_000);
         let (group, index) = (GroupId::new(1), LogIndex::new(index));
-        wal.append(&Entry { group, index, term: 0, kind: *kind, timestamp, body }).unwrap();
+        wal.append(&WalEntry { group, index, term: 0, kind: *kind, timestamp, body }).unwrap();
     }
     wal.commit().unwrap();
-    wal.settle().unwrap();
+    wal.commit_and_settle().unwrap();
 }
 
 fn encoded(command: &Command<'_>) -> (u16, Vec<u8>) {

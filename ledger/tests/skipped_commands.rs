@@ -129,7 +129,8 @@ fn checkpoints_continue_after_a_failure_during_one() {
     let count = post(&ledger, 12);
     assert_eq!(paid(&ledger), count);
     drop(ledger);
-    let generations = fen_store::checkpoint::PageStore::generations(&disk, Path::new("checkpoint")).unwrap();
+    let generations =
+        fen_store::checkpoint::PageStore::list_generations(&disk, Path::new("checkpoint")).unwrap();
     assert!(!generations.is_empty(), "checkpoints are written");
     let ledger = open(&disk);
     assert_eq!(paid(&ledger), count);

@@ -18,7 +18,7 @@ pub use report::{AgingReport, AgingYear};
 use crate::ProgressWatch;
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
-use crate::measure::{disk_bytes, process_cpu, ratio, resident, to_f64};
+use crate::measure::{disk_bytes, process_cpu, ratio_or_zero, read_resident_memory, to_f64};
 use crate::run_dir::RunDir;
 use bank::{AgingBank, DAYS_PER_YEAR};
 use fen_ledger::{Ledger, Options};
@@ -78,7 +78,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     let (mut bank, path) = (AgingBank::new(plan), directory.path().join("continuous"));
     let ledger = plan.open(&path)?;
     bank.open_accounts(&ledger)?;
-    report.resident_bytes_without_loans = resident().current;
+    report.resident_bytes_without_loans = read_resident_memory().current;
     for year in 1..=plan.years {
         report.years.push(AgingYear { year, ..measure_year(&mut bank, &ledger, &path, progress)? });
     }
@@ -127,14 +127,14 @@ fn measure_year(
     for day in 0..DAYS_PER_YEAR {
         operations += bank.run_day(ledger)?;
         if day >= DAYS_PER_YEAR - SAMPLED_DAYS {
-            resident_sum += resident().current;
+            resident_sum += read_resident_memory().current;
         }
         progress.done(1);
     }
     Ok(AgingYear {
         disbursed_loans: bank.disbursed - disbursed,
         resident_bytes: resident_sum / SAMPLED_DAYS,
-        per_second: ratio(to_f64(operations), started.elapsed().as_secs_f64()),
+        per_second: ratio_or_zero(to_f64(operations), started.elapsed().as_secs_f64()),
         cpu_seconds: process_cpu().saturating_sub(cpu).as_secs_f64(),
         retired_loans: ledger.retired_loans()?,
         // The log is reused, so it does not grow with history.

@@ -13,7 +13,7 @@
 //! The tests below use synthetic runs with known costs.
 
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{ratio, to_f64};
+use crate::measure::{ratio_or_zero, to_f64};
 use crate::report::RunReport;
 use serde::Serialize;
 
@@ -30,7 +30,7 @@ pub struct CostLine {
 
 impl CostLine {
     /// Returns the cost at the given number of shards.
-    pub fn at(&self, shards: f64) -> f64 {
+    pub fn cost_at_shards(&self, shards: f64) -> f64 {
         self.each_shard.mul_add(shards, self.base)
     }
 
@@ -39,21 +39,22 @@ impl CostLine {
     /// ones.
     fn fit(points: &[(f64, f64)]) -> Self {
         let count = to_f64(points.len() as u64);
-        let mean = |coordinate: fn(&(f64, f64)) -> f64| ratio(points.iter().map(coordinate).sum(), count);
+        let mean =
+            |coordinate: fn(&(f64, f64)) -> f64| ratio_or_zero(points.iter().map(coordinate).sum(), count);
         let (shards, value) = (mean(|point| point.0), mean(|point| point.1));
         let variance_sum: f64 = points.iter().map(|point| (point.0 - shards).powi(2)).sum();
         let covariance_sum: f64 = points.iter().map(|point| (point.0 - shards) * (point.1 - value)).sum();
-        let each_shard = ratio(covariance_sum, variance_sum).max(0.0);
+        let each_shard = ratio_or_zero(covariance_sum, variance_sum).max(0.0);
         let base = value - each_shard * shards;
         let mut line = if base >= 0.0 {
             Self { base, each_shard, farthest: 0.0 }
         } else {
             let products = points.iter().map(|point| point.0 * point.1).sum();
             let squares = points.iter().map(|point| point.0 * point.0).sum();
-            Self { base: 0.0, each_shard: ratio(products, squares), farthest: 0.0 }
+            Self { base: 0.0, each_shard: ratio_or_zero(products, squares), farthest: 0.0 }
         };
-        let residuals = points.iter().map(|point| (point.1 - line.at(point.0)).abs());
-        line.farthest = ratio(residuals.fold(0.0, f64::max), value.abs());
+        let residuals = points.iter().map(|point| (point.1 - line.cost_at_shards(point.0)).abs());
+        line.farthest = ratio_or_zero(residuals.fold(0.0, f64::max), value.abs());
         line
     }
 }
@@ -70,9 +71,9 @@ pub struct Mean {
 }
 
 impl Mean {
-    fn of(values: impl Iterator<Item = f64>) -> Self {
+    fn from_values(values: impl Iterator<Item = f64>) -> Self {
         let values: Vec<f64> = values.filter(|value| *value > 0.0).collect();
-        let mean = ratio(values.iter().sum(), to_f64(values.len() as u64));
+        let mean = ratio_or_zero(values.iter().sum(), to_f64(values.len() as u64));
         let min = values.iter().copied().fold(f64::INFINITY, f64::min);
         let max = values.iter().copied().fold(0.0, f64::max);
         Self { mean, least: if min.is_finite() { min } else { 0.0 }, most: max }
@@ -119,7 +120,7 @@ pub struct Capacity {
 const RECYCLED_DIRS: [&str; 4] = ["log", "directory", "incoming", "checkpoint"];
 
 /// The per-replica measurements of one run.
-struct Sample {
+struct ReplicaSample {
     shards: f64,
     cpu_per_transfer: f64,
     memory: f64,
@@ -127,8 +128,8 @@ struct Sample {
     disk_per_transfer: f64,
 }
 
-impl Sample {
-    fn of(report: &RunReport) -> LoadResult<Self> {
+impl ReplicaSample {
+    fn from_report(report: &RunReport) -> LoadResult<Self> {
         if !report.verified || report.per_second.is_none() || report.done == 0 || report.cpu_seconds <= 0.0 {
             let message = "the report is not of a verified run of a release build with a rate; \
                          make one with `fen bench transfers --accounts 1000000 --json`";
@@ -148,7 +149,7 @@ impl Sample {
             cpu_per_transfer: (report.cpu_seconds - client_cpu) / to_f64(report.done) / replicas,
             memory: to_f64(report.rss_bytes) / replicas - accounts,
             recycled_disk: disk(true),
-            disk_per_transfer: ratio(disk(false), to_f64(report.done + report.warm_up)),
+            disk_per_transfer: ratio_or_zero(disk(false), to_f64(report.done + report.warm_up)),
         })
     }
 }
@@ -165,7 +166,7 @@ impl Capacity {
     /// # Errors
     /// Returns an error if a report is not from a verified release-build run with transfers, or if the runs
     /// differ in scenario or replica count.
-    pub fn fitted(reports: &[RunReport]) -> LoadResult<Self> {
+    pub fn fit_to_reports(reports: &[RunReport]) -> LoadResult<Self> {
         let [first, ..] = reports else {
             return Err(LoadError::Parameter("no runs were specified".to_owned()));
         };
@@ -177,8 +178,9 @@ impl Capacity {
                 first.scenario, first.replicas, other.scenario, other.replicas
             )));
         }
-        let samples: Vec<Sample> = reports.iter().map(Sample::of).collect::<LoadResult<_>>()?;
-        let line = |metric: fn(&Sample) -> f64| {
+        let samples: Vec<ReplicaSample> =
+            reports.iter().map(ReplicaSample::from_report).collect::<LoadResult<_>>()?;
+        let line = |metric: fn(&ReplicaSample) -> f64| {
             let points: Vec<(f64, f64)> =
                 samples.iter().map(|sample| (sample.shards, metric(sample))).collect();
             CostLine::fit(&points)
@@ -195,9 +197,9 @@ impl Capacity {
             cpu_per_transfer: line(|sample| sample.cpu_per_transfer),
             memory_of_node: line(|sample| sample.memory),
             disk_of_node: line(|sample| sample.recycled_disk),
-            memory_per_account: Mean::of(reports.iter().map(|report| report.rss_bytes_per_account)),
-            disk_per_transfer: Mean::of(samples.iter().map(|sample| sample.disk_per_transfer)),
-            network_per_transfer: Mean::of(
+            memory_per_account: Mean::from_values(reports.iter().map(|report| report.rss_bytes_per_account)),
+            disk_per_transfer: Mean::from_values(samples.iter().map(|sample| sample.disk_per_transfer)),
+            network_per_transfer: Mean::from_values(
                 reports.iter().filter_map(|report| report.network_bytes_per_record),
             ),
         })
@@ -253,25 +255,31 @@ pub(crate) mod tests {
     #[test]
     fn fit_recovers_known_costs() {
         let runs = [run(1, 10_000), run(2, 20_000), run(4, 1_000_000), run(8, 10_000)];
-        let model = Capacity::fitted(&runs).unwrap();
+        let model = Capacity::fit_to_reports(&runs).unwrap();
         let near = |actual: f64, true_value: f64| (actual / true_value - 1.0).abs() < 1e-6;
         assert!(near(model.cpu_per_transfer.base, 1e-6) && near(model.cpu_per_transfer.each_shard, 1e-7));
         assert!(near(model.memory_of_node.base, 1e8) && near(model.memory_of_node.each_shard, 1e7));
         assert!(near(model.memory_per_account.mean, 150.0) && near(model.disk_per_transfer.mean, 50.0));
-        assert!(near(model.disk_of_node.at(4.0), 6.4e7) && near(model.network_per_transfer.most, 400.0));
+        assert!(
+            near(model.disk_of_node.cost_at_shards(4.0), 6.4e7)
+                && near(model.network_per_transfer.most, 400.0)
+        );
         assert!(model.cpu_per_transfer.farthest < 1e-6 && model.shards == (1, 8), "{model:?}");
     }
 
     #[test]
     fn single_run_yields_zero_slope() {
-        let model = Capacity::fitted(&[run(4, 10_000)]).unwrap();
+        let model = Capacity::fit_to_reports(&[run(4, 10_000)]).unwrap();
         assert!(model.cpu_per_transfer.each_shard.abs() < 1e-12 && model.cpu_per_transfer.base > 1.3e-6);
     }
 
     #[test]
     fn mixed_or_invalid_runs_are_rejected() {
         let other = RunReport { replicas: 1, ..run(1, 10) };
-        assert!(Capacity::fitted(&[run(1, 10), other]).unwrap_err().to_string().contains("replicas"));
-        assert!(Capacity::fitted(&[RunReport::default()]).is_err() && Capacity::fitted(&[]).is_err());
+        assert!(Capacity::fit_to_reports(&[run(1, 10), other]).unwrap_err().to_string().contains("replicas"));
+        assert!(
+            Capacity::fit_to_reports(&[RunReport::default()]).is_err()
+                && Capacity::fit_to_reports(&[]).is_err()
+        );
     }
 }

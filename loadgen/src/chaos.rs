@@ -23,13 +23,13 @@ pub mod sandbox;
 pub use faults::ChaosFault;
 
 use crate::ProgressWatch;
-use crate::check::Expected;
-use crate::drive::{LoadConfig, drive, open_accounts};
+use crate::check::ExpectedLedger;
+use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
-use crate::target::Cluster;
+use crate::target::ClusterTarget;
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
-use faults::{FaultInjector, Rng};
+use faults::{ChaosRng, FaultInjector};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use sandbox::Sandbox;
 use std::collections::BTreeMap;
@@ -38,9 +38,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// The number of nodes, which is also the number of replicas per shard.
-const NODES: u16 = 3;
+const NODE_COUNT: u16 = 3;
 /// Time limit for the cluster to respond again or for its replicas to converge on one log position.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const RECOVERY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of responses to wait for before injecting a fault and again after healing it.
 const RESPONSES_PER_PHASE: u64 = 300;
 /// The interval at which conditions are polled.
@@ -94,12 +94,13 @@ struct OutageMonitor {
 }
 
 impl OutageMonitor {
-    fn now(&self) -> u64 {
+    fn elapsed_us(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    fn wait_for(&self, more: u64) -> LoadResult<()> {
-        let (target, deadline) = (self.responses.load(Ordering::Relaxed) + more, Instant::now() + TIMEOUT);
+    fn wait_for_responses(&self, more: u64) -> LoadResult<()> {
+        let (target, deadline) =
+            (self.responses.load(Ordering::Relaxed) + more, Instant::now() + RECOVERY_TIMEOUT);
         while self.responses.load(Ordering::Relaxed) < target {
             if Instant::now() > deadline {
                 return Err(LoadError::Process("the cluster has stopped responding".to_owned()));
@@ -114,7 +115,7 @@ impl ProgressWatch for OutageMonitor {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
     fn batch_completed(&self, _batch: u64) {
-        let now = self.now();
+        let now = self.elapsed_us();
         let gap = now.saturating_sub(self.last_us.swap(now, Ordering::Relaxed));
         self.longest_us.fetch_max(gap, Ordering::Relaxed);
         self.responses.fetch_add(1, Ordering::Relaxed);
@@ -144,14 +145,14 @@ fn run_rounds(
 ) -> LoadResult<ChaosOutcome> {
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
-    let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODES, &small_disk_path)).transpose()?;
-    let port = LocalClusterLayout::free_port(NODES)
+    let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODE_COUNT, &small_disk_path)).transpose()?;
+    let port = LocalClusterLayout::free_port(NODE_COUNT)
         .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
     let hosts = sandbox
         .as_ref()
         .map_or(NodeIpAssignment::Loopback, |_| NodeIpAssignment::From(sandbox::FIRST_NODE_ADDRESS));
-    let layout = LocalClusterLayout { nodes: NODES, port, is_plaintext: sandbox.is_none(), hosts };
-    let launchers = sandbox.as_ref().map(Sandbox::launchers).unwrap_or_default();
+    let layout = LocalClusterLayout { nodes: NODE_COUNT, port, is_plaintext: sandbox.is_none(), hosts };
+    let launchers = sandbox.as_ref().map(Sandbox::command_prefixes).unwrap_or_default();
     let processes =
         LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
     let workload = Workload {
@@ -166,12 +167,12 @@ fn run_rounds(
         fields: RecordFields::Zero,
         refused_percent: 0,
     };
-    let cluster = Cluster::connect_local(&processes)?;
+    let cluster = ClusterTarget::connect_local(&processes)?;
     cluster.block_on(processes.bootstrap(config.shards))?;
     open_accounts(&cluster, &workload, &crate::NoProgress)?;
     drop(cluster);
-    let (mut outcome, expected) = (ChaosOutcome::default(), Expected::new(workload));
-    let rng = Rng(config.seed);
+    let (mut outcome, expected) = (ChaosOutcome::default(), ExpectedLedger::new(workload));
+    let rng = ChaosRng(config.seed);
     let mut runner = ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch: 0, rng };
     let started = Instant::now();
     // Inject every kind of fault once, in an order determined by the seed, then repeat.
@@ -181,10 +182,10 @@ fn run_rounds(
         && outcome.faults.is_empty()
     {
         if remaining_faults.is_empty() {
-            remaining_faults.extend(ChaosFault::all(config.is_sandboxed));
+            remaining_faults.extend(ChaosFault::all_supported(config.is_sandboxed));
         }
-        let fault_kind = remaining_faults.swap_remove(runner.rng.index(remaining_faults.len()));
-        let outage = runner.round(fault_kind)?;
+        let fault_kind = remaining_faults.swap_remove(runner.rng.random_index(remaining_faults.len()));
+        let outage = runner.run_round(fault_kind)?;
         outcome.faults = runner.check_ledger(fault_kind)?;
         outcome.rounds += 1;
         outcome.acknowledged = runner.expected.created();
@@ -213,16 +214,16 @@ struct ChaosRunner {
     processes: LocalCluster,
     sandbox: Option<Sandbox>,
     /// The expected balances according to all responses so far.
-    expected: Expected,
+    expected: ExpectedLedger,
     /// The number of the next batch.
     next_batch: u64,
-    rng: Rng,
+    rng: ChaosRng,
 }
 
 impl ChaosRunner {
     /// Runs one round and returns the longest gap between responses.
-    fn round(&mut self, fault_kind: ChaosFault) -> LoadResult<Duration> {
-        let cluster = Cluster::connect_local(&self.processes)?;
+    fn run_round(&mut self, fault_kind: ChaosFault) -> LoadResult<Duration> {
+        let cluster = ClusterTarget::connect_local(&self.processes)?;
         let (workload, stop) = (self.expected.workload(), AtomicBool::new(false));
         let load = LoadConfig {
             stream: &workload,
@@ -243,25 +244,25 @@ impl ChaosRunner {
             responses: AtomicU64::new(0),
         };
         let load_result = std::thread::scope(|scope| {
-            let load_thread = scope.spawn(|| drive(&cluster, &load, &monitor));
+            let load_thread = scope.spawn(|| drive_load(&cluster, &load, &monitor));
             let injected = monitor
-                .wait_for(RESPONSES_PER_PHASE)
+                .wait_for_responses(RESPONSES_PER_PHASE)
                 .and_then(|()| {
                     monitor.longest_us.store(0, Ordering::Relaxed);
-                    let shard = 1 + u32::try_from(self.rng.below(u64::from(self.shards))).unwrap_or(0);
+                    let shard = 1 + u32::try_from(self.rng.next_below(u64::from(self.shards))).unwrap_or(0);
                     let (processes, rng) = (&mut self.processes, &mut self.rng);
                     FaultInjector { processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
-                        .inject(fault_kind, shard)
+                        .inject_and_heal(fault_kind, shard)
                 })
-                .and_then(|()| monitor.wait_for(RESPONSES_PER_PHASE));
+                .and_then(|()| monitor.wait_for_responses(RESPONSES_PER_PHASE));
             stop.store(true, Ordering::Relaxed);
             let load_result =
                 load_thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))?;
             injected?;
             load_result
         })?;
-        for batch in load_result.batches() {
-            self.expected.add(batch, &load_result.outcomes);
+        for batch in load_result.sent_batch_numbers() {
+            self.expected.add_batch(batch, &load_result.outcomes);
         }
         self.next_batch = load_result.sent.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch);
         Ok(Duration::from_micros(monitor.longest_us.load(Ordering::Relaxed)))
@@ -269,10 +270,10 @@ impl ChaosRunner {
     /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is
     /// detected and repaired asynchronously.
     fn check_ledger(&self, fault_kind: ChaosFault) -> LoadResult<Vec<String>> {
-        let cluster = Cluster::connect_local(&self.processes)?;
-        let deadline = Instant::now() + TIMEOUT;
+        let cluster = ClusterTarget::connect_local(&self.processes)?;
+        let deadline = Instant::now() + RECOVERY_TIMEOUT;
         loop {
-            let faults = self.expected.compare(&cluster)?;
+            let faults = self.expected.find_mismatches(&cluster)?;
             if faults.is_empty() || fault_kind != ChaosFault::BitRot || Instant::now() > deadline {
                 return Ok(faults);
             }

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-const WIDTH: f64 = 900.0;
-const HEIGHT: f64 = 220.0;
+const CHART_WIDTH: f64 = 900.0;
+const CHART_HEIGHT: f64 = 220.0;
 const MARGIN_LEFT: f64 = 80.0;
 const MARGIN_BOTTOM: f64 = 28.0;
 const MARGIN_TOP: f64 = 12.0;
@@ -32,7 +32,7 @@ fn round_axis_max(largest: f64) -> f64 {
 }
 
 /// Formats an axis label: `1.5 M`, `200 k`, `0.25`.
-pub fn short(value: f64) -> String {
+pub fn format_axis_label(value: f64) -> String {
     let trimmed = |value: f64| {
         let text = format!("{value:.2}");
         text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -46,17 +46,18 @@ pub fn short(value: f64) -> String {
 
 fn svg_header(title: &str) -> String {
     format!(
-        "<svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{title}\"><title>{title}</title>\n"
+        "<svg viewBox=\"0 0 {CHART_WIDTH} {CHART_HEIGHT}\" role=\"img\" aria-label=\"{title}\"><title>{title}</title>\n"
     )
 }
 
 /// Draws labelled horizontal grid lines at each quarter of `top`.
-fn grid(svg: &mut String, top: f64, unit: &str) {
+fn draw_grid_lines(svg: &mut String, top: f64, unit: &str) {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
-        let y = HEIGHT - MARGIN_BOTTOM - quarter * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
-        let value = short(top * quarter);
-        let line =
-            format!("<line class=\"grid\" x1=\"{MARGIN_LEFT}\" y1=\"{y:.1}\" x2=\"{WIDTH}\" y2=\"{y:.1}\"/>");
+        let y = CHART_HEIGHT - MARGIN_BOTTOM - quarter * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
+        let value = format_axis_label(top * quarter);
+        let line = format!(
+            "<line class=\"grid\" x1=\"{MARGIN_LEFT}\" y1=\"{y:.1}\" x2=\"{CHART_WIDTH}\" y2=\"{y:.1}\"/>"
+        );
         let text = format!(
             "<text x=\"{:.1}\" y=\"{:.1}\" class=\"end\">{value} {unit}</text>",
             MARGIN_LEFT - 6.0,
@@ -67,31 +68,31 @@ fn grid(svg: &mut String, top: f64, unit: &str) {
 }
 
 /// Draws a line chart with the area below it filled.
-pub fn line(chart: &ChartLine<'_>) -> String {
+pub fn render_line_chart(chart: &ChartLine<'_>) -> String {
     let largest = chart.values.iter().copied().fold(0.0, f64::max);
     let top = round_axis_max(largest);
     let mut svg = svg_header(chart.title);
-    grid(&mut svg, top, chart.unit);
+    draw_grid_lines(&mut svg, top, chart.unit);
     let mut index = 0.0;
     let mut points = String::new();
     let count = chart.values.iter().fold(0.0, |count, _| count + 1.0);
     for value in chart.values {
-        let x = MARGIN_LEFT + (index + 0.5) / f64::max(count, 1.0) * (WIDTH - MARGIN_LEFT);
-        let y = HEIGHT - MARGIN_BOTTOM - value / top * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
+        let x = MARGIN_LEFT + (index + 0.5) / f64::max(count, 1.0) * (CHART_WIDTH - MARGIN_LEFT);
+        let y = CHART_HEIGHT - MARGIN_BOTTOM - value / top * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
         let _infallible = write!(points, "{x:.1},{y:.1} ");
         index += 1.0;
     }
-    let base = HEIGHT - MARGIN_BOTTOM;
+    let base = CHART_HEIGHT - MARGIN_BOTTOM;
     let _infallible = writeln!(
         svg,
-        "<polygon class=\"area\" points=\"{MARGIN_LEFT},{base} {points}{WIDTH},{base}\"/>\
+        "<polygon class=\"area\" points=\"{MARGIN_LEFT},{base} {points}{CHART_WIDTH},{base}\"/>\
          <polyline class=\"line\" points=\"{points}\"/>"
     );
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
-        let x = MARGIN_LEFT + quarter * (WIDTH - MARGIN_LEFT);
+        let x = MARGIN_LEFT + quarter * (CHART_WIDTH - MARGIN_LEFT);
         let anchor = if quarter < 1.0 { "start" } else { "end" };
-        let seconds = short(count * chart.step * quarter);
-        let y = HEIGHT - 8.0;
+        let seconds = format_axis_label(count * chart.step * quarter);
+        let y = CHART_HEIGHT - 8.0;
         let _infallible = writeln!(svg, "<text x=\"{x:.1}\" y=\"{y}\" class=\"{anchor}\">{seconds} s</text>");
     }
     svg + "</svg>\n"
@@ -103,18 +104,19 @@ pub fn scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
     let top =
         round_axis_max(points.iter().map(|[_, measured, ideal]| measured.max(*ideal)).fold(0.0, f64::max));
     let nodes_max = points.iter().map(|point| point[0]).fold(1.0, f64::max);
-    let x_of = |nodes: f64| MARGIN_LEFT + nodes / nodes_max * (WIDTH - MARGIN_LEFT - 40.0);
-    let y_of =
-        |value: f64| HEIGHT - MARGIN_BOTTOM - value.max(0.0) / top * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
+    let x_of = |nodes: f64| MARGIN_LEFT + nodes / nodes_max * (CHART_WIDTH - MARGIN_LEFT - 40.0);
+    let y_of = |value: f64| {
+        CHART_HEIGHT - MARGIN_BOTTOM - value.max(0.0) / top * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP)
+    };
     let mut svg = svg_header(title);
-    grid(&mut svg, top, unit);
+    draw_grid_lines(&mut svg, top, unit);
     for (class, column) in [("ideal", 2), ("line", 1)] {
         let path = points.iter().map(|point| format!("{:.1},{:.1}", x_of(point[0]), y_of(point[column])));
         let path = path.collect::<Vec<_>>().join(" ");
         let _infallible = writeln!(svg, "<polyline class=\"{class}\" points=\"{path}\"/>");
     }
     for [nodes, measured, _] in points {
-        let (x, y, below) = (x_of(*nodes), y_of(*measured), HEIGHT - 8.0);
+        let (x, y, below) = (x_of(*nodes), y_of(*measured), CHART_HEIGHT - 8.0);
         let _infallible = writeln!(
             svg,
             "<circle class=\"bar\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4\"/>\
@@ -130,16 +132,16 @@ pub fn scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
 pub fn bar_chart(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
     let top = round_axis_max(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
     let mut svg = svg_header(title);
-    grid(&mut svg, top, unit);
+    draw_grid_lines(&mut svg, top, unit);
     let count = values.iter().fold(0.0, |count, _| count + 1.0);
-    let slot_width = (WIDTH - MARGIN_LEFT) / f64::max(count, 1.0);
+    let slot_width = (CHART_WIDTH - MARGIN_LEFT) / f64::max(count, 1.0);
     let mut x = MARGIN_LEFT;
     for (name, value) in values {
-        let height = value / top * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
-        let (y, width) = (HEIGHT - MARGIN_BOTTOM - height, slot_width * 0.5);
+        let height = value / top * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
+        let (y, width) = (CHART_HEIGHT - MARGIN_BOTTOM - height, slot_width * 0.5);
         let (bar, middle) = (x + slot_width * 0.25, x + slot_width * 0.5);
-        let (above, below) = (y.max(MARGIN_TOP + 10.0) - 3.0, HEIGHT - 8.0);
-        let label = short(*value);
+        let (above, below) = (y.max(MARGIN_TOP + 10.0) - 3.0, CHART_HEIGHT - 8.0);
+        let label = format_axis_label(*value);
         let _infallible = writeln!(
             svg,
             "<rect class=\"bar\" x=\"{bar:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\"/>\
@@ -158,13 +160,14 @@ mod tests {
     #[test]
     fn axes_end_at_round_numbers() {
         let maxima = [0.0, 0.3, 1.0, 18.0, 2_100_000.0].map(round_axis_max);
-        assert_eq!(maxima.map(short), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
+        assert_eq!(maxima.map(format_axis_label), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
     }
 
     #[test]
     fn empty_series_renders_an_empty_chart() {
         assert!(
-            line(&ChartLine { title: "nothing", unit: "/s", values: &[], step: 0.1 }).ends_with("</svg>\n")
+            render_line_chart(&ChartLine { title: "nothing", unit: "/s", values: &[], step: 0.1 })
+                .ends_with("</svg>\n")
         );
         assert!(bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));
     }

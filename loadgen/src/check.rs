@@ -46,23 +46,23 @@ impl ExpectedBalances {
 
 /// The sums of all acknowledged effects.
 #[derive(Clone, Debug)]
-pub struct Expected {
+pub struct ExpectedLedger {
     workload: Workload,
     sums: Vec<ExpectedBalances>,
     created: u64,
     is_shared: bool,
 }
 
-fn index(number: u64) -> usize {
+fn account_index(number: u64) -> usize {
     usize::try_from(number).expect("an account number fits in usize")
 }
 
-impl Expected {
+impl ExpectedLedger {
     /// Creates the state before any acknowledgement.
     pub fn new(workload: Workload) -> Self {
         Self {
             workload,
-            sums: vec![ExpectedBalances::default(); index(workload.account_count())],
+            sums: vec![ExpectedBalances::default(); account_index(workload.account_count())],
             created: 0,
             is_shared: false,
         }
@@ -85,7 +85,7 @@ impl Expected {
     }
 
     /// Adds the acknowledged effects of a batch.
-    pub fn add(&mut self, batch: u64, rejections: &RejectionCounts) {
+    pub fn add_batch(&mut self, batch: u64, rejections: &RejectionCounts) {
         let mut rejected = rejections.rejected_indices(batch).peekable();
         for (position, (_, transfer)) in (0u32..).zip(self.workload.generate_batch(batch)) {
             if rejected.next_if_eq(&position).is_none() {
@@ -102,10 +102,10 @@ impl Expected {
             TransferKind::Post { reserved } => (transfer.amount, 0, reserved),
             TransferKind::Void { reserved } => (0, 0, reserved),
         };
-        let debit = &mut self.sums[index(transfer.debit)];
+        let debit = &mut self.sums[account_index(transfer.debit)];
         debit.debits_posted += posted;
         debit.debits_pending = debit.debits_pending + reserved - released;
-        let credit = &mut self.sums[index(transfer.credit)];
+        let credit = &mut self.sums[account_index(transfer.credit)];
         credit.credits_posted += posted;
         credit.credits_pending = credit.credits_pending + reserved - released;
     }
@@ -115,7 +115,7 @@ impl Expected {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+    pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut errors = self.check_accounts(target)?;
         let transfer_count = target.audit(&mut errors)?;
         let is_wrong = |transfer_count: &u64| {
@@ -147,7 +147,7 @@ impl Expected {
     }
 
     fn check_account(&self, number: u64, found: Option<Account>) -> Option<String> {
-        let sums = &self.sums[index(number)];
+        let sums = &self.sums[account_index(number)];
         match found {
             Some(account) if sums.matches(&account) => None,
             Some(account) => Some(format!(
@@ -166,7 +166,7 @@ mod tests {
     use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix};
     use fen_ledger::{Ledger, Timestamp};
 
-    fn ledger_with(workload: &Workload) -> Ledger {
+    fn test_ledger_for(workload: &Workload) -> Ledger {
         let ledger = Ledger::in_memory(Timestamp::new(1_000));
         let accounts: Vec<Account> = (0..workload.accounts).map(|number| workload.account(number)).collect();
         ledger.create_accounts(&accounts).unwrap();
@@ -187,16 +187,16 @@ mod tests {
             refused_percent: 0,
             fields: RecordFields::Filled,
         };
-        let ledger = ledger_with(&workload);
-        let (mut rejections, mut expected) = (RejectionCounts::default(), Expected::new(workload));
+        let ledger = test_ledger_for(&workload);
+        let (mut rejections, mut expected) = (RejectionCounts::default(), ExpectedLedger::new(workload));
         for batch in 0..5 {
             let reply = ledger.submit(workload.body(batch)).unwrap().wait().unwrap();
             let mut rejected = Vec::new();
             assert_eq!(workload.check_reply(&reply, &mut rejected).unwrap(), 1_000);
-            rejections.record(batch, rejected);
-            expected.add(batch, &rejections);
+            rejections.record_batch(batch, rejected);
+            expected.add_batch(batch, &rejections);
         }
-        assert_eq!(expected.compare(&ledger).unwrap(), Vec::<String>::new());
+        assert_eq!(expected.find_mismatches(&ledger).unwrap(), Vec::<String>::new());
         assert!(
             rejections.counts_by_status().contains_key("exceeds_credits"),
             "some transfers are rejected: {:?}",
@@ -204,11 +204,11 @@ mod tests {
         );
 
         let mut lost = expected.clone();
-        lost.add(5, &rejections);
-        assert!(!lost.compare(&ledger).unwrap().is_empty(), "a lost acknowledged batch is detected");
-        ledger.create_transfers(&workload.transfers(6)).unwrap();
+        lost.add_batch(5, &rejections);
+        assert!(!lost.find_mismatches(&ledger).unwrap().is_empty(), "a lost acknowledged batch is detected");
+        ledger.create_transfers(&workload.batch_transfers(6)).unwrap();
         assert!(
-            !expected.compare(&ledger).unwrap().is_empty(),
+            !expected.find_mismatches(&ledger).unwrap().is_empty(),
             "an unacknowledged batch in the ledger is detected"
         );
     }
@@ -228,21 +228,24 @@ mod tests {
             fields: RecordFields::Filled,
         };
         let (ours, others) = (workload(3, 0), workload(4, 1 << 20));
-        let ledger = ledger_with(&ours);
+        let ledger = test_ledger_for(&ours);
         let accounts: Vec<Account> = (0..others.accounts).map(|number| others.account(number)).collect();
         ledger.create_accounts(&accounts).unwrap();
-        let mut expected = Expected::new(ours);
+        let mut expected = ExpectedLedger::new(ours);
         for workload in [&ours, &others] {
             let (reply, mut rejected) =
                 (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
             workload.check_reply(&reply, &mut rejected).unwrap();
             assert!(rejected.is_empty(), "{rejected:?}");
         }
-        expected.add(0, &RejectionCounts::default());
-        assert!(!expected.compare(&ledger).unwrap().is_empty());
+        expected.add_batch(0, &RejectionCounts::default());
+        assert!(!expected.find_mismatches(&ledger).unwrap().is_empty());
         let mut expected = expected.in_shared_ledger();
-        assert_eq!(expected.compare(&ledger).unwrap(), Vec::<String>::new());
-        expected.add(1, &RejectionCounts::default());
-        assert!(!expected.compare(&ledger).unwrap().is_empty(), "a lost acknowledged batch is detected");
+        assert_eq!(expected.find_mismatches(&ledger).unwrap(), Vec::<String>::new());
+        expected.add_batch(1, &RejectionCounts::default());
+        assert!(
+            !expected.find_mismatches(&ledger).unwrap().is_empty(),
+            "a lost acknowledged batch is detected"
+        );
     }
 }

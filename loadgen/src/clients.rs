@@ -9,10 +9,10 @@
 use crate::deployment::Deployment;
 use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
 use crate::error::{LoadError, LoadResult};
-use crate::plan::Plan;
+use crate::plan::BenchmarkPlan;
 use crate::rejections::RejectionCounts;
-use crate::target::Cluster;
-use crate::timing::{Timing, TimingSnapshot};
+use crate::target::ClusterTarget;
+use crate::timing::{ResponseTimings, TimingSnapshot};
 use crate::workload::Workload;
 use crate::{NoProgress, ProgressWatch};
 use fen_api::Client;
@@ -66,7 +66,7 @@ enum ClientMessage {
 }
 
 impl ClientReport {
-    fn of(driven: &DriveResult) -> Self {
+    fn from_drive_result(driven: &DriveResult) -> Self {
         Self {
             sent: driven.sent.clone(),
             created: driven.created,
@@ -74,7 +74,7 @@ impl ClientReport {
             client_cpu: crate::measure::process_cpu(),
             refused: driven
                 .outcomes
-                .all()
+                .rejections_by_batch()
                 .map(|(batch, rejected)| {
                     (batch, rejected.iter().map(|(index, status)| (*index, (*status).to_owned())).collect())
                 })
@@ -92,12 +92,12 @@ impl ClientReport {
                 status.map(|status| (index, status.name()))
             };
             let rejected: Option<Vec<_>> = rejected.into_iter().map(parse_status).collect();
-            rejections.record(batch, rejected.ok_or_else(|| client_error("unknown status"))?);
+            rejections.record_batch(batch, rejected.ok_or_else(|| client_error("unknown status"))?);
         }
         Ok(DriveResult {
             outcomes: rejections,
-            timing: Timing::from_snapshot(&self.timing),
-            reads: Timing::from_snapshot(&self.reads),
+            timing: ResponseTimings::from_snapshot(&self.timing),
+            reads: ResponseTimings::from_snapshot(&self.reads),
             elapsed: self.taken,
             sent: self.sent,
             created: self.created,
@@ -114,14 +114,14 @@ fn client_error(message: &str) -> LoadError {
 ///
 /// # Errors
 /// Returns an error if the ledger is in-process, or if a client process fails to start or to finish.
-pub fn drive(
+pub fn drive_with_processes(
     program: &Path,
     site: &Deployment,
-    plan: &Plan,
+    plan: &BenchmarkPlan,
     load: &LoadConfig<'_>,
     watch: &dyn ProgressWatch,
 ) -> LoadResult<DriveResult> {
-    let Some((addresses, certificates)) = site.addresses() else {
+    let Some((addresses, certificates)) = site.connection_details() else {
         return Err(LoadError::Parameter("client processes require a cluster: use --replicas 3".to_owned()));
     };
     let count = u64::from(plan.processes);
@@ -143,7 +143,9 @@ pub fn drive(
         let processes: Vec<_> = (0..count)
             .map(|index| {
                 let task = task(index);
-                scope.spawn(move || Process::start(program, &task)?.read_report(watch)?.into_load_result())
+                scope.spawn(move || {
+                    ClientProcess::start(program, &task)?.read_report(watch)?.into_load_result()
+                })
             })
             .collect();
         for process in processes {
@@ -156,11 +158,11 @@ pub fn drive(
 }
 
 /// A client process that is killed on drop.
-struct Process {
+struct ClientProcess {
     child: Child,
 }
 
-impl Process {
+impl ClientProcess {
     fn start(program: &Path, task: &ClientTask) -> LoadResult<Self> {
         let error =
             |error: std::io::Error| LoadError::Process(format!("cannot start a client process: {error}"));
@@ -188,7 +190,7 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for ClientProcess {
     fn drop(&mut self) {
         // The process may have exited already. Reap it in either case.
         let _killed = self.child.kill();
@@ -227,7 +229,7 @@ pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadRes
     std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;
     let task: ClientTask =
         serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
-    let cluster = Cluster::connect_clients(task.reserved_connections, &|| client(&task))?;
+    let cluster = ClusterTarget::connect_clients(task.reserved_connections, &|| client(&task))?;
     let load = LoadConfig {
         stream: &task.workload,
         clients: task.clients,
@@ -241,9 +243,9 @@ pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadRes
         reads: task.reads,
     };
     let load_result = if task.sent.first < task.sent.end {
-        drive::drive(&cluster, &load, &ProgressReporter(Mutex::new((0, Instant::now()))))?
+        drive::drive_load(&cluster, &load, &ProgressReporter(Mutex::new((0, Instant::now()))))?
     } else {
-        drive::drive(&cluster, &LoadConfig { end: task.sent.first, ..load }, &NoProgress)?
+        drive::drive_load(&cluster, &LoadConfig { end: task.sent.first, ..load }, &NoProgress)?
     };
-    write_message(&ClientMessage::All(Box::new(ClientReport::of(&load_result))))
+    write_message(&ClientMessage::All(Box::new(ClientReport::from_drive_result(&load_result))))
 }

@@ -4,7 +4,7 @@
 //! comparison should use three runs of each.
 
 use crate::error::{LoadError, LoadResult};
-use crate::report::{RunReport, rate_unit, with_separators};
+use crate::report::{RunReport, format_thousands, rate_unit};
 use std::fmt::Write as _;
 use std::path::Path;
 
@@ -41,7 +41,7 @@ impl ComparedMetric {
 type MetricFn = fn(&RunReport) -> Option<f64>;
 
 /// Returns the metrics to compare.
-fn metrics() -> [(&'static str, MetricFn); 15] {
+fn metric_extractors() -> [(&'static str, MetricFn); 15] {
     [
         ("per second", |report| report.per_second.map(crate::measure::to_f64)),
         ("p50 ms", |report| report.latency_ms.map(|latency| latency.p50)),
@@ -66,16 +66,19 @@ fn above_zero(value: f64) -> Option<f64> {
 }
 
 fn cpu_us_per_event(report: &RunReport) -> Option<f64> {
-    above_zero(crate::measure::ratio(report.cpu_seconds * 1e6, crate::measure::to_f64(report.done)))
+    above_zero(crate::measure::ratio_or_zero(report.cpu_seconds * 1e6, crate::measure::to_f64(report.done)))
 }
 
 fn client_cpu_us_per_event(report: &RunReport) -> Option<f64> {
-    above_zero(crate::measure::ratio(report.cpu_client_seconds * 1e6, crate::measure::to_f64(report.done)))
+    above_zero(crate::measure::ratio_or_zero(
+        report.cpu_client_seconds * 1e6,
+        crate::measure::to_f64(report.done),
+    ))
 }
 
 /// Returns every metric that both reports contain.
-pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
-    let both = metrics().into_iter().filter_map(|(name, metric)| {
+pub fn compared_metrics(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
+    let both = metric_extractors().into_iter().filter_map(|(name, metric)| {
         Some(ComparedMetric { name: name.to_owned(), first: metric(first)?, second: metric(second)? })
     });
     both.collect()
@@ -83,7 +86,7 @@ pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
 
 /// Returns the parameters that differ between the runs. A ratio may reflect these instead of a change in the
 /// program.
-pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
+pub fn differing_parameters(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
     let machine =
         |report: &RunReport| format!("{} x {}", report.machine.processors, report.machine.processor);
     let parameters: [(&'static str, String, String); 17] = [
@@ -94,8 +97,8 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
         ("seed", first.seed.to_string(), second.seed.to_string()),
         ("replicas", first.replicas.to_string(), second.replicas.to_string()),
         ("shards", first.shards.to_string(), second.shards.to_string()),
-        ("accounts", with_separators(first.accounts), with_separators(second.accounts)),
-        ("loans", with_separators(first.loans), with_separators(second.loans)),
+        ("accounts", format_thousands(first.accounts), format_thousands(second.accounts)),
+        ("loans", format_thousands(first.loans), format_thousands(second.loans)),
         ("batch", first.batch.to_string(), second.batch.to_string()),
         ("clients", first.clients.to_string(), second.clients.to_string()),
         ("in flight", first.under_way.to_string(), second.under_way.to_string()),
@@ -120,7 +123,7 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
 ///
 /// # Errors
 /// Returns [`LoadError::Parameter`] with the reason if they are not.
-pub fn check(first: &RunReport, second: &RunReport) -> LoadResult<()> {
+pub fn check_comparable(first: &RunReport, second: &RunReport) -> LoadResult<()> {
     for (ordinal, report) in [("first", first), ("second", second)] {
         if !report.verified {
             let message = format!("the {ordinal} report has no metrics, because its run failed verification");
@@ -135,13 +138,13 @@ pub fn check(first: &RunReport, second: &RunReport) -> LoadResult<()> {
 }
 
 /// Formats the comparison for a terminal.
-pub fn text(first: &RunReport, second: &RunReport) -> String {
+pub fn format_comparison(first: &RunReport, second: &RunReport) -> String {
     let mut out = format!("{} against {}\n", first.scenario, second.scenario);
-    for (name, first, second) in differences(first, second) {
+    for (name, first, second) in differing_parameters(first, second) {
         let _infallible = writeln!(out, "  {name:<24}{first}  |  {second}");
     }
     let _infallible = writeln!(out, "\n  {:<24}{:>14}{:>14}{:>9}", "", "first", "second", "ratio");
-    for row in rows(first, second) {
+    for row in compared_metrics(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
         let ComparedMetric { name, first, second } = row;
         let _infallible =
@@ -163,7 +166,7 @@ mod tests {
     use super::*;
     use crate::timing::Latency;
 
-    fn report(per_second: u64, p99: f64) -> RunReport {
+    fn sample_report(per_second: u64, p99: f64) -> RunReport {
         RunReport {
             scenario: "transfers".to_owned(),
             verified: true,
@@ -175,21 +178,26 @@ mod tests {
 
     #[test]
     fn ratio_divides_second_by_first() {
-        let (first, second) = (report(1_000_000, 50.0), RunReport { clients: 8, ..report(1_500_000, 25.0) });
-        let rows = rows(&first, &second);
+        let (first, second) =
+            (sample_report(1_000_000, 50.0), RunReport { clients: 8, ..sample_report(1_500_000, 25.0) });
+        let rows = compared_metrics(&first, &second);
         let ratio = |name: &str| rows.iter().find(|row| row.name == name).and_then(ComparedMetric::ratio);
         assert_eq!((ratio("per second"), ratio("p99 ms")), (Some(1.5), Some(0.5)));
-        assert_eq!(differences(&first, &second), [("clients", "0".to_owned(), "8".to_owned())]);
-        let text = text(&first, &second);
+        assert_eq!(differing_parameters(&first, &second), [("clients", "0".to_owned(), "8".to_owned())]);
+        let text = format_comparison(&first, &second);
         assert!(text.contains("1000000") && text.contains("1.50"), "{text}");
     }
 
     #[test]
     fn failed_or_mismatched_runs_are_not_comparable() {
-        let failed = RunReport { verified: false, ..report(1, 1.0) };
-        assert!(check(&failed, &report(1, 1.0)).is_err());
+        let failed = RunReport { verified: false, ..sample_report(1, 1.0) };
+        assert!(check_comparable(&failed, &sample_report(1, 1.0)).is_err());
         assert!(
-            check(&report(1, 1.0), &RunReport { scenario: "repay".to_owned(), ..report(1, 1.0) }).is_err()
+            check_comparable(
+                &sample_report(1, 1.0),
+                &RunReport { scenario: "repay".to_owned(), ..sample_report(1, 1.0) }
+            )
+            .is_err()
         );
     }
 
@@ -197,7 +205,8 @@ mod tests {
     fn report_is_read_from_the_last_line() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("run.json");
-        std::fs::write(&path, format!("a word before\n{}\n\n", report(7, 1.0).json().unwrap())).unwrap();
+        std::fs::write(&path, format!("a word before\n{}\n\n", sample_report(7, 1.0).to_json().unwrap()))
+            .unwrap();
         assert_eq!(read(&path).unwrap().per_second, Some(7));
         std::fs::write(&path, "nothing").unwrap();
         assert!(read(&path).unwrap_err().to_string().contains("no report"));

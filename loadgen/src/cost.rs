@@ -11,7 +11,7 @@
 
 use crate::capacity::{Capacity, CostLine};
 use crate::error::{LoadError, LoadResult};
-use crate::measure::ratio;
+use crate::measure::ratio_or_zero;
 use crate::report::RunReport;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -114,7 +114,7 @@ impl Usage {
     pub(crate) fn cpu_per_transfer(&self, capacity: &Capacity) -> f64 {
         let overhead = if capacity.is_replicated { 1.0 } else { self.processor_overhead };
         let cross_shard = self.cross_shard_multiplier(capacity, self.cross_shard_cpu_factor);
-        capacity.cpu_per_transfer.at(self.shards_per_node)
+        capacity.cpu_per_transfer.cost_at_shards(self.shards_per_node)
             * overhead
             * cross_shard
             * self.scale_out_cpu_factor
@@ -174,7 +174,7 @@ pub struct Cost {
     pub disk_gigabytes: f64,
 }
 
-pub(crate) const GIBIBYTE: f64 = 1_073_741_824.0;
+pub(crate) const GIBIBYTE_BYTES: f64 = 1_073_741_824.0;
 pub(crate) const SECONDS_PER_DAY: f64 = 86_400.0;
 const DAYS_PER_YEAR: f64 = 365.0;
 
@@ -194,23 +194,23 @@ pub struct AccountLoad {
 }
 
 /// Calculates the cost.
-pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
-    cost_with(capacity, prices, &AccountLoad::default())
+pub fn calculate_cost(capacity: &Capacity, prices: &Prices) -> Cost {
+    calculate_cost_with_load(capacity, prices, &AccountLoad::default())
 }
 
 /// Calculates the cost of accounts that each have an additional load.
-pub fn cost_with(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Cost {
+pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Cost {
     let (usage, node) = (&prices.usage, &prices.node);
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
     let memory = usage.accounts * usage.replicas * (capacity.memory_per_account.mean + load.memory_bytes);
-    let reserved_memory =
-        usage.reserved_gibibytes * GIBIBYTE + capacity.memory_of_node.at(usage.shards_per_node);
-    let usable_memory = (node.memory_gibibytes * GIBIBYTE - reserved_memory).max(0.0) * usage.fill;
-    let nodes_for_memory = ratio(memory, usable_memory);
+    let reserved_memory = usage.reserved_gibibytes * GIBIBYTE_BYTES
+        + capacity.memory_of_node.cost_at_shards(usage.shards_per_node);
+    let usable_memory = (node.memory_gibibytes * GIBIBYTE_BYTES - reserved_memory).max(0.0) * usage.fill;
+    let nodes_for_memory = ratio_or_zero(memory, usable_memory);
     let load_cpus = usage.accounts * load.cpu_seconds_per_year / (DAYS_PER_YEAR * SECONDS_PER_DAY);
     let cpus = peak_per_second * usage.cpu_per_transfer(capacity) + load_cpus * usage.peak_over_mean;
-    let nodes_for_processor = ratio(cpus * usage.replicas, node.processors * usage.fill);
+    let nodes_for_processor = ratio_or_zero(cpus * usage.replicas, node.processors * usage.fill);
     // Each replica needs its own machine, and machines are indivisible.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
@@ -218,8 +218,9 @@ pub fn cost_with(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Co
     let load_bytes = usage.accounts * load.disk_bytes_per_year * usage.retention_years;
     let disk_gigabytes =
         (retained_transfers * usage.disk_per_transfer(capacity) + load_bytes) * usage.replicas / 1e9;
-    let usable_disk = (node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9).max(0.0);
-    let nodes_for_disk = ratio(disk_gigabytes, usable_disk);
+    let usable_disk =
+        (node.disk_gigabytes - capacity.disk_of_node.cost_at_shards(usage.shards_per_node) / 1e9).max(0.0);
+    let nodes_for_disk = ratio_or_zero(disk_gigabytes, usable_disk);
     let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);
     let bytes_per_transfer = match capacity.network_per_transfer.mean {
         measured if measured > 0.0 => measured,
@@ -227,7 +228,7 @@ pub fn cost_with(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Co
     };
     let cross_shard = usage.cross_shard_multiplier(capacity, CROSS_SHARD_RECORDS);
     let network_gigabytes = transfers_per_year * bytes_per_transfer * cross_shard / 1e9;
-    let per_account = |yuan: f64| ratio(yuan, usage.accounts);
+    let per_account = |yuan: f64| ratio_or_zero(yuan, usage.accounts);
     let nodes_yuan = per_account(nodes * node.yuan_per_year);
     let disk_yuan = per_account(extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month * 12.0);
     let network_yuan = per_account(network_gigabytes * prices.network_yuan_per_gigabyte);
@@ -240,7 +241,7 @@ pub fn cost_with(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Co
         nodes_for_memory,
         nodes_for_processor,
         nodes_for_disk,
-        accounts_per_node: ratio(usage.accounts, nodes),
+        accounts_per_node: ratio_or_zero(usage.accounts, nodes),
         mean_per_second,
         peak_per_second,
         disk_gigabytes,
@@ -267,10 +268,10 @@ pub struct BankScale {
 }
 
 /// Calculates the same bank at 10 million, 100 million and one billion accounts.
-pub fn scales(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
+pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
     let scale_for = |accounts: f64| {
         let usage = Usage { accounts, ..prices.usage.clone() };
-        let cost = cost(capacity, &Prices { usage, ..prices.clone() });
+        let cost = calculate_cost(capacity, &Prices { usage, ..prices.clone() });
         let requirements = [
             ("memory", cost.nodes_for_memory),
             ("processor", cost.nodes_for_processor),
@@ -283,7 +284,7 @@ pub fn scales(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
         BankScale {
             accounts,
             nodes: cost.nodes,
-            nodes_per_million: ratio(cost.nodes, accounts / 1e6),
+            nodes_per_million: ratio_or_zero(cost.nodes, accounts / 1e6),
             shards: (cost.nodes * prices.usage.shards_per_node / prices.usage.replicas).floor(),
             first: bottleneck,
             nodes_for_first: nodes_for_bottleneck,
@@ -305,17 +306,17 @@ pub struct Assumption {
 }
 
 /// A function that doubles one input.
-type Doubler = fn(&mut Capacity, &mut Prices);
+type DoubleInputFn = fn(&mut Capacity, &mut Prices);
 
 fn doubled_line(line: CostLine) -> CostLine {
     CostLine { base: line.base * 2.0, each_shard: line.each_shard * 2.0, ..line }
 }
 
 /// Returns every input with its effect on the result.
-pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
+pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
     let usage = &prices.usage;
-    let cpu = capacity.cpu_per_transfer.at(usage.shards_per_node) * 1e6;
-    let mut all: Vec<(&'static str, f64, Doubler)> = vec![
+    let cpu = capacity.cpu_per_transfer.cost_at_shards(usage.shards_per_node) * 1e6;
+    let mut all: Vec<(&'static str, f64, DoubleInputFn)> = vec![
         ("measured: memory bytes per account", capacity.memory_per_account.mean, |m, _| {
             m.memory_per_account = m.memory_per_account.scaled(2.0);
         }),
@@ -365,7 +366,7 @@ pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
         .map(|(name, value, double)| {
             let (mut capacity, mut prices) = (capacity.clone(), prices.clone());
             double(&mut capacity, &mut prices);
-            Assumption { name, value, doubled: cost(&capacity, &prices).yuan_per_account_year }
+            Assumption { name, value, doubled: calculate_cost(&capacity, &prices).yuan_per_account_year }
         })
         .collect()
 }
@@ -432,7 +433,7 @@ mod tests {
     use super::*;
     use crate::capacity::Mean;
 
-    fn prices() -> Prices {
+    fn sample_prices() -> Prices {
         let node = Node {
             name: "a node".to_owned(),
             yuan_per_year: 10_000.0,
@@ -447,7 +448,7 @@ mod tests {
             disk_yuan_per_gigabyte_month: 1.0,
             network_yuan_per_gigabyte: 0.0,
             usage: Usage {
-                accounts: 64.0 * GIBIBYTE / 256.0,
+                accounts: 64.0 * GIBIBYTE_BYTES / 256.0,
                 fill: 0.5,
                 cross_shard_share: 0.0,
                 ..Usage::default()
@@ -456,7 +457,7 @@ mod tests {
     }
 
     /// Builds a model with 128 bytes per account, and 100 bytes and one microsecond per transfer.
-    fn capacity() -> Capacity {
+    fn sample_capacity() -> Capacity {
         Capacity {
             runs: 1,
             is_replicated: false,
@@ -474,7 +475,7 @@ mod tests {
 
     #[test]
     fn one_full_node_with_three_replicas_needs_three_nodes() {
-        let cost = cost(&capacity(), &prices());
+        let cost = calculate_cost(&sample_capacity(), &sample_prices());
         assert!((cost.nodes - 3.0).abs() < 1e-9, "{cost:?}");
         let retained_transfers = 3.0 * 365.0 * 5.0;
         assert!((cost.disk_yuan - retained_transfers * 100.0 * 3.0 / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
@@ -484,19 +485,19 @@ mod tests {
 
     #[test]
     fn cross_shard_transfers_are_charged_once() {
-        let (local, mut mixed) = (cost(&capacity(), &prices()), prices());
+        let (local, mut mixed) = (calculate_cost(&sample_capacity(), &sample_prices()), sample_prices());
         mixed.usage.cross_shard_share = 0.5;
         // Half of the transfers cost four times the CPU and twice the disk.
-        let charged = cost(&capacity(), &mixed);
+        let charged = calculate_cost(&sample_capacity(), &mixed);
         assert!((charged.nodes_for_processor / local.nodes_for_processor - 2.5).abs() < 1e-9);
         assert!((charged.disk_gigabytes / local.disk_gigabytes - 1.5).abs() < 1e-9);
-        assert_eq!(cost(&Capacity { cross_shard_share: 0.5, ..capacity() }, &mixed), local);
+        assert_eq!(calculate_cost(&Capacity { cross_shard_share: 0.5, ..sample_capacity() }, &mixed), local);
     }
 
     #[test]
     fn each_assumption_reports_its_sensitivity() {
-        let all = assumptions(&capacity(), &prices());
-        let baseline = cost(&capacity(), &prices()).yuan_per_account_year;
+        let all = input_sensitivities(&sample_capacity(), &sample_prices());
+        let baseline = calculate_cost(&sample_capacity(), &sample_prices()).yuan_per_account_year;
         let doubled_cost = |name: &str| all.iter().find(|one| one.name.contains(name)).unwrap().doubled;
         assert!(
             doubled_cost("disk bytes") > baseline
@@ -507,10 +508,10 @@ mod tests {
 
     #[test]
     fn bottleneck_resource_is_reported() {
-        let scales = scales(&capacity(), &prices());
+        let scales = costs_by_bank_size(&sample_capacity(), &sample_prices());
         assert!(scales.iter().all(|scale| scale.first == "memory" && scale.nodes >= scale.nodes_for_first));
-        let disk = Node { disk_gigabytes: 100.0, ..prices().node };
-        let scales = super::scales(&capacity(), &Prices { node: disk, ..prices() });
+        let disk = Node { disk_gigabytes: 100.0, ..sample_prices().node };
+        let scales = super::costs_by_bank_size(&sample_capacity(), &Prices { node: disk, ..sample_prices() });
         assert!(scales.iter().all(|scale| scale.first == "disk"), "{scales:?}");
     }
 }

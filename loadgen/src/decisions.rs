@@ -11,7 +11,7 @@
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::target::Target;
-use crate::workload::{Random, YUAN, account_id};
+use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
 use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_connection::report_query;
 use fen_credit::sample::{self, SampleRng};
@@ -22,17 +22,17 @@ use fen_workflows::credit::case::CreditApplication;
 use std::fmt::Write as _;
 
 /// Number of model features, as used by a lender in the city.
-const FEATURES: u64 = 1_200;
-const TREES: u64 = 300;
+const MODEL_FEATURE_COUNT: u64 = 1_200;
+const MODEL_TREE_COUNT: u64 = 300;
 
 /// Number of distinct applicant profiles. Large enough that the CPU cannot learn to predict the paths through
 /// the trees.
-const PROFILES: u64 = 256;
+const PROFILE_COUNT: u64 = 256;
 
 /// Maximum number of loans per lookup.
 const LOANS_MAX: usize = 256;
 
-const POLICY: &str = r#"
+const CREDIT_POLICY_TEXT: &str = r#"
 name = "a load of decisions"
 ledger = 156
 model = "risk.txt"
@@ -45,10 +45,10 @@ periods = 12
 "#;
 
 /// The product used for all loans.
-pub const PRODUCT: ProductId = 103;
+pub const PRODUCT_ID: ProductId = 103;
 
 /// Generator of loan applications.
-pub struct Applicants {
+pub struct ApplicationGenerator {
     seed: u64,
     base: u64,
     accounts: u64,
@@ -56,21 +56,21 @@ pub struct Applicants {
     profiles: Vec<String>,
 }
 
-impl Applicants {
+impl ApplicationGenerator {
     /// Creates the applicants for a seed, using `accounts` accounts numbered from `base`.
     pub fn new(seed: u64, base: u64, accounts: u64) -> Self {
         let mut numbers = SampleRng::new(seed);
         let profile = |_| {
             let mut json = String::new();
-            for number in 0..FEATURES {
+            for number in 0..MODEL_FEATURE_COUNT {
                 let comma = if number == 0 { "" } else { ", " };
-                let value = numbers.value().unwrap_or_else(|| "null".to_owned());
-                write!(json, "{comma}\"{}\": {value}", sample::feature(number))
+                let value = numbers.random_feature_value().unwrap_or_else(|| "null".to_owned());
+                write!(json, "{comma}\"{}\": {value}", sample::feature_name(number))
                     .expect("writing to a string cannot fail");
             }
             json
         };
-        Self { seed, base, accounts, profiles: (0..PROFILES).map(profile).collect() }
+        Self { seed, base, accounts, profiles: (0..PROFILE_COUNT).map(profile).collect() }
     }
 
     /// Builds the decider from the policy and its model.
@@ -78,43 +78,47 @@ impl Applicants {
     /// # Errors
     /// Returns an error if the policy or the model is rejected, which happens only if `fen-credit` has
     /// changed.
-    pub fn decider(&self) -> Result<Decider, FileError> {
-        let model = sample::model(&mut SampleRng::new(self.seed), FEATURES, TREES);
-        Decider::new(Policy::read(POLICY.as_bytes())?, |_| Model::read(model.as_bytes()))
+    pub fn build_decider(&self) -> Result<Decider, FileError> {
+        let model = sample::generate_model_text(
+            &mut SampleRng::new(self.seed),
+            MODEL_FEATURE_COUNT,
+            MODEL_TREE_COUNT,
+        );
+        Decider::new(Policy::read(CREDIT_POLICY_TEXT.as_bytes())?, |_| Model::read(model.as_bytes()))
     }
 
     /// Returns the product under which the loans are disbursed.
-    pub fn product() -> Product {
+    pub fn loan_product() -> Product {
         let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(Amortisation::EqualInstalment),
             rounding: Some(Rounding { mode: RoundingMode::HalfUp, to: Money::new(1), instalment_to: None }),
             ..SpecifiedTerms::default()
         };
-        Product { id: PRODUCT, ledger: YUAN, terms, ..Product::default() }
+        Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, ..Product::default() }
     }
 
     fn id(&self, case: u64) -> String {
         format!("{}-{case}", self.base >> 40)
     }
 
-    fn account(&self, case: u64) -> AccountId {
+    fn applicant_account_id(&self, case: u64) -> AccountId {
         account_id(self.base + case % self.accounts)
     }
 
     /// Returns the requested amount, in fen.
-    fn amount(&self, case: u64) -> u64 {
-        100_000 + Random::for_batch(self.seed, case).below(2_900_001)
+    fn requested_amount(&self, case: u64) -> u64 {
+        100_000 + WorkloadRng::for_batch(self.seed, case).next_below(2_900_001)
     }
 
     /// Returns a case as the JSON line that a lender's system would send.
-    pub fn line(&self, case: u64) -> String {
-        let profile = usize::try_from(case % PROFILES).unwrap_or_default();
+    pub fn application_json_line(&self, case: u64) -> String {
+        let profile = usize::try_from(case % PROFILE_COUNT).unwrap_or_default();
         format!(
             "{{\"id\": \"{}\", \"account\": \"{}\", \"amount\": \"{}\", \"features\": {{{}}}}}",
             self.id(case),
-            self.account(case),
-            self.amount(case),
+            self.applicant_account_id(case),
+            self.requested_amount(case),
             self.profiles[profile]
         )
     }
@@ -124,7 +128,11 @@ impl Applicants {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    pub fn compare(&self, target: &dyn Target, cases: impl Iterator<Item = u64>) -> LoadResult<Vec<String>> {
+    pub fn find_mismatches(
+        &self,
+        target: &dyn Target,
+        cases: impl Iterator<Item = u64>,
+    ) -> LoadResult<Vec<String>> {
         let cases: Vec<u64> = cases.collect();
         let mut mismatches = Vec::new();
         for chunk in cases.chunks(LOANS_MAX) {
@@ -132,7 +140,12 @@ impl Applicants {
                 chunk.iter().map(|case| CreditApplication::derive_id(&self.id(*case), "loan")).collect();
             for (case, found) in chunk.iter().zip(target.connection().run_report(report_query::Loans(ids))?) {
                 let actual = found.map(|loan| (loan.account_id, loan.drawn.0));
-                if actual != Some((self.account(*case).to_string(), i128::from(self.amount(*case)))) {
+                if actual
+                    != Some((
+                        self.applicant_account_id(*case).to_string(),
+                        i128::from(self.requested_amount(*case)),
+                    ))
+                {
                     mismatches.push(format!(
                         "the loan for case {} does not match its approval: {actual:?}",
                         self.id(*case)
@@ -143,7 +156,7 @@ impl Applicants {
         let mut sums = vec![0_u128; usize::try_from(self.accounts).unwrap_or_default()];
         for case in &cases {
             let index = usize::try_from(case % self.accounts).unwrap_or_default();
-            sums[index] += u128::from(self.amount(*case));
+            sums[index] += u128::from(self.requested_amount(*case));
         }
         for (first, sums) in (0..self.accounts).step_by(EVENTS_MAX).zip(sums.chunks(EVENTS_MAX)) {
             let ids: Vec<AccountId> =

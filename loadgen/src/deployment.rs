@@ -5,11 +5,11 @@
 //! usage are unknown for a cluster that the run did not start, so its report covers only the client side.
 
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{Usage, process_cpu};
-use crate::plan::{Hosting, Plan};
+use crate::measure::{ProcessUsage, process_cpu};
+use crate::plan::{BenchmarkPlan, LedgerHosting};
 use crate::report::RunReport;
 use crate::run_dir::RunDir;
-use crate::target::{CONNECTIONS, Cluster, Target};
+use crate::target::{ClusterTarget, SHARED_CONNECTION_COUNT, Target};
 use crate::workload::account_id;
 use fen_api::Client;
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
@@ -49,7 +49,7 @@ pub enum Deployment {
         /// The node processes, which end with the run.
         processes: Mutex<LocalCluster>,
         /// The client that drives them.
-        cluster: Cluster,
+        cluster: ClusterTarget,
         /// Their data directory.
         data_dir: RunDir,
         /// Whether they use TLS, with the certificates in the data directory.
@@ -58,7 +58,7 @@ pub enum Deployment {
     /// An existing cluster.
     External {
         /// The client that drives it.
-        cluster: Cluster,
+        cluster: ClusterTarget,
         /// Addresses of some of its nodes.
         addresses: Vec<String>,
         /// The directory with the client's certificates.
@@ -66,7 +66,7 @@ pub enum Deployment {
     },
 }
 
-fn locked(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
+fn lock_cluster(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
     processes.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -75,9 +75,9 @@ impl Deployment {
     ///
     /// # Errors
     /// Returns an error if the data directory, the ledger, a process or the cluster fails.
-    pub fn open(plan: &Plan, host: RunHost<'_>) -> LoadResult<Self> {
+    pub fn open(plan: &BenchmarkPlan, host: RunHost<'_>) -> LoadResult<Self> {
         if let Some(external) = host.external {
-            let cluster = Cluster::connect_clients(plan.reserved_connections(), external.client)?;
+            let cluster = ClusterTarget::connect_clients(plan.reserved_connections(), external.client)?;
             let (addresses, certificates) = (external.addresses.to_vec(), external.certificates);
             return Ok(Self::External {
                 cluster,
@@ -91,7 +91,7 @@ impl Deployment {
         }
         let port = LocalClusterLayout::free_port(plan.replicas)
             .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-        let has_tls = plan.hosting == Hosting::TlsServers;
+        let has_tls = plan.hosting == LedgerHosting::TlsServers;
         let layout = LocalClusterLayout {
             nodes: plan.replicas,
             port,
@@ -99,7 +99,8 @@ impl Deployment {
             hosts: NodeIpAssignment::Loopback,
         };
         let processes = LocalCluster::start(host.program, &layout.ensure_config_files(data_dir.path())?)?;
-        let cluster = Cluster::connect_clients(plan.reserved_connections(), &|| Ok(processes.client()?))?;
+        let cluster =
+            ClusterTarget::connect_clients(plan.reserved_connections(), &|| Ok(processes.client()?))?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
         Ok(Self::Nodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
     }
@@ -114,11 +115,11 @@ impl Deployment {
 
     /// Returns the addresses and certificate directory for client processes, or `None` if the ledger is in
     /// this process.
-    pub fn addresses(&self) -> Option<(Vec<String>, Option<&Path>)> {
+    pub fn connection_details(&self) -> Option<(Vec<String>, Option<&Path>)> {
         match self {
             Self::InProcess(..) => None,
             Self::Nodes { processes, data_dir, has_tls, .. } => {
-                Some((locked(processes).endpoints(), has_tls.then(|| data_dir.path())))
+                Some((lock_cluster(processes).endpoints(), has_tls.then(|| data_dir.path())))
             }
             Self::External { addresses, certificates, .. } => {
                 Some((addresses.clone(), certificates.as_deref()))
@@ -130,9 +131,9 @@ impl Deployment {
     ///
     /// # Errors
     /// Returns an error if the cluster does not respond.
-    pub fn report(&self, plan: &Plan) -> LoadResult<RunReport> {
-        let mut report = plan.report(self.data_dir().unwrap_or(Path::new(".")));
-        let connections = if plan.own_connections { plan.clients } else { CONNECTIONS };
+    pub fn initial_report(&self, plan: &BenchmarkPlan) -> LoadResult<RunReport> {
+        let mut report = plan.initial_report(self.data_dir().unwrap_or(Path::new(".")));
+        let connections = if plan.own_connections { plan.clients } else { SHARED_CONNECTION_COUNT };
         report.connections = (!matches!(self, Self::InProcess(..))).then_some(connections * plan.processes);
         report.setting = match self {
             Self::InProcess(..) => {
@@ -148,7 +149,7 @@ impl Deployment {
                 if *has_tls { "with" } else { "without" }
             ),
             Self::External { cluster, addresses, .. } => {
-                (report.shards, report.replicas) = cluster.topology()?;
+                (report.shards, report.replicas) = cluster.shard_and_replica_counts()?;
                 format!(
                     "the cluster at {}; CPU, memory and disk figures are the client's",
                     addresses.join(",")
@@ -168,12 +169,14 @@ impl Deployment {
 
     /// Returns the resource usage of the ledger's processes. For an in-process ledger this includes the
     /// client.
-    pub fn usage(&self) -> Usage {
+    pub fn resource_usage(&self) -> ProcessUsage {
         match self {
             Self::InProcess(..) | Self::External { .. } => {
-                Usage { cpu: process_cpu(), ..Usage::of_all(&[std::process::id()]) }
+                ProcessUsage { cpu: process_cpu(), ..ProcessUsage::read_for_processes(&[std::process::id()]) }
             }
-            Self::Nodes { processes, .. } => Usage::of_all(&locked(processes).process_ids()),
+            Self::Nodes { processes, .. } => {
+                ProcessUsage::read_for_processes(&lock_cluster(processes).process_ids())
+            }
         }
     }
 
@@ -186,9 +189,9 @@ impl Deployment {
     ///
     /// # Errors
     /// Returns [`LoadError::Parameter`], whose message gives the remedy.
-    pub fn check_unused(&self, plan: &Plan) -> LoadResult<()> {
+    pub fn check_unused(&self, plan: &BenchmarkPlan) -> LoadResult<()> {
         let Self::External { cluster, .. } = self else { return Ok(()) };
-        let first = account_id(plan.base());
+        let first = account_id(plan.account_number_offset());
         match cluster.accounts(&[first])?.first() {
             Some(Some(_)) => Err(LoadError::Parameter(format!(
                 "--seed {}: the cluster already has accounts from a run with this seed; choose another",

@@ -15,8 +15,8 @@ use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
 use crate::rejections::RejectionCounts;
 use crate::stream::CommandStream;
-use crate::target::{Pending, Target};
-use crate::timing::Timing;
+use crate::target::{PendingTargetReply, Target};
+use crate::timing::ResponseTimings;
 use crate::workload::Workload;
 use crate::{NoProgress, ProgressWatch};
 use fen_ledger::{Account, AccountFilter, Body, CreateAccountStatus, Reply};
@@ -71,9 +71,9 @@ pub struct DriveResult {
     /// The outcomes of all batches.
     pub outcomes: RejectionCounts,
     /// Timing of the batches.
-    pub timing: Timing,
+    pub timing: ResponseTimings,
     /// Timing of the reads.
-    pub reads: Timing,
+    pub reads: ResponseTimings,
     /// The time from the first batch to the last response.
     pub elapsed: Duration,
     /// The batches that were sent.
@@ -97,7 +97,7 @@ impl DriveResult {
     }
 
     /// Returns the numbers of all batches sent.
-    pub fn batches(&self) -> impl Iterator<Item = u64> + '_ {
+    pub fn sent_batch_numbers(&self) -> impl Iterator<Item = u64> + '_ {
         let step = |stride: u64| usize::try_from(stride).unwrap_or(usize::MAX);
         self.sent.iter().flat_map(move |sent| (sent.first..sent.end).step_by(step(sent.stride)))
     }
@@ -114,7 +114,7 @@ pub fn open_accounts(
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
     let batches = workload.account_batches();
-    open_all(
+    open_account_batches(
         target,
         batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()),
         progress,
@@ -122,12 +122,12 @@ pub fn open_accounts(
 }
 
 /// Opens accounts, batch by batch.
-pub(crate) fn open_all(
+pub(crate) fn open_account_batches(
     target: &dyn Target,
     batches: impl Iterator<Item = Vec<Account>>,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<()> {
-    let mut in_flight: VecDeque<Pending> = VecDeque::new();
+    let mut in_flight: VecDeque<PendingTargetReply> = VecDeque::new();
     for accounts in batches {
         in_flight.push_back(target.submit(Body::Accounts(accounts))?);
         if in_flight.len() > 4 {
@@ -140,7 +140,7 @@ pub(crate) fn open_all(
     Ok(())
 }
 
-fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadResult<()> {
+fn await_opened(pending: Option<PendingTargetReply>, progress: &dyn ProgressWatch) -> LoadResult<()> {
     let Some(pending) = pending else { return Ok(()) };
     let Reply::Accounts(outcomes) = pending.wait()? else {
         return Err(LoadError::Accounts("unexpected response type for an account batch".to_owned()));
@@ -160,7 +160,7 @@ fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadR
 ///
 /// # Errors
 /// Returns an error if the ledger fails.
-pub fn drive(
+pub fn drive_load(
     target: &dyn Target,
     load: &LoadConfig<'_>,
     progress: &dyn ProgressWatch,
@@ -169,7 +169,8 @@ pub fn drive(
         load.clients > 0 && load.in_flight > 0 && load.stride > 0,
         "clients, in-flight limit and stride must be positive"
     );
-    let drive = &Driver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
+    let drive =
+        &LoadDriver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
     let mut total = DriveResult::default();
     std::thread::scope(|scope| {
         let count = load.clients.min(THREADS_MAX);
@@ -190,15 +191,15 @@ pub fn drive(
     Ok(total)
 }
 
-/// Like [`drive`], but without progress reporting.
+/// Like [`drive_load`], but without progress reporting.
 ///
 /// # Errors
-/// See [`drive`].
+/// See [`drive_load`].
 pub fn drive_without_progress(target: &dyn Target, load: &LoadConfig<'_>) -> LoadResult<DriveResult> {
-    drive(target, load, &NoProgress)
+    drive_load(target, load, &NoProgress)
 }
 
-struct Driver<'a> {
+struct LoadDriver<'a> {
     target: &'a dyn Target,
     load: &'a LoadConfig<'a>,
     progress: &'a dyn ProgressWatch,
@@ -212,10 +213,10 @@ struct PendingBatch {
     batch: u64,
     /// The submission time or, at a fixed rate, the scheduled time.
     started: Instant,
-    pending: Pending,
+    pending: PendingTargetReply,
 }
 
-impl Driver<'_> {
+impl LoadDriver<'_> {
     /// Claims the next command number. The thread that claims a number must send it, so that there are no
     /// gaps.
     fn claim_next(&self) -> Option<u64> {
@@ -291,8 +292,8 @@ impl Driver<'_> {
         let mut rejected = Vec::new();
         let events = self.load.stream.check_reply(reply, &mut rejected)?;
         let created = events - u64::try_from(rejected.len()).unwrap_or(events);
-        result.outcomes.record(batch, rejected);
-        result.timing.record(at, latency, created);
+        result.outcomes.record_batch(batch, rejected);
+        result.timing.record_response(at, latency, created);
         result.created += created;
         self.progress.done(created);
         self.progress.batch_completed(batch);
@@ -303,12 +304,12 @@ impl Driver<'_> {
     }
 
     /// Looks up the command's accounts and reads the last 100 entries of one of them.
-    fn read(&self, batch: u64, timing: &mut Timing) -> LoadResult<()> {
+    fn read(&self, batch: u64, timing: &mut ResponseTimings) -> LoadResult<()> {
         let ids = self.load.stream.accounts_to_look_up(batch);
         let Some(first) = ids.first() else { return Ok(()) };
         let started = Instant::now();
         self.target.accounts(&ids)?;
-        timing.record(self.start.elapsed(), started.elapsed(), 0);
+        timing.record_response(self.start.elapsed(), started.elapsed(), 0);
         let filter = AccountFilter {
             account_id: *first,
             limit: 100,
@@ -319,7 +320,7 @@ impl Driver<'_> {
         };
         let started = Instant::now();
         self.target.entries(&filter)?;
-        timing.record(self.start.elapsed(), started.elapsed(), 0);
+        timing.record_response(self.start.elapsed(), started.elapsed(), 0);
         Ok(())
     }
 }

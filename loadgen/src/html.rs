@@ -1,13 +1,13 @@
 //! Renders a report as a single self-contained HTML file.
 
-use crate::charts::{ChartLine, bar_chart, line};
+use crate::charts::{ChartLine, bar_chart, render_line_chart};
 use crate::compare;
 use crate::measure::to_f64;
-use crate::report::{RunReport, lines, rate_unit, verification_summary, with_separators};
-use crate::timing::{Latency, SLICE, milliseconds};
+use crate::report::{RunReport, format_thousands, rate_unit, summary_rows, verification_summary};
+use crate::timing::{Latency, SLICE_DURATION, micros_to_millis};
 use std::fmt::Write as _;
 
-const STYLE: &str = "
+const STYLESHEET: &str = "
 :root { color-scheme: light dark; --line: #1466b8; --grid: #8884; }
 body { font: 15px/1.5 system-ui, sans-serif; max-width: 960px; margin: 2rem auto; padding: 0 1rem; }
 h1 { font-size: 1.5rem; margin-bottom: 0; } h2 { font-size: 1.05rem; margin: 2rem 0 .3rem; }
@@ -22,20 +22,20 @@ svg { width: 100%; height: auto; } svg text { font-size: 12px; fill: currentColo
 .area { fill: var(--line); opacity: .15; } .bar { fill: var(--line); opacity: .8; }
 ";
 
-pub(crate) fn escaped(text: &str) -> String {
+pub(crate) fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 /// Renders the page for one report.
-pub fn page(report: &RunReport) -> String {
-    let name = escaped(&report.scenario);
-    let mut page = head(&name);
-    page += &summary(report);
+pub fn render_report_page(report: &RunReport) -> String {
+    let name = escape_html(&report.scenario);
+    let mut page = render_page_head(&name);
+    page += &render_summary(report);
     if !report.slices.is_empty() {
         page += &time_series_charts(report);
     }
     if !report.phases.is_empty() {
-        page += &phases(report);
+        page += &render_phases(report);
     }
     if let Some(latency) = &report.latency_ms {
         page += &latency_chart("Command latency", latency);
@@ -53,26 +53,27 @@ pub fn page(report: &RunReport) -> String {
         page += &bar_chart("Disk after the run", "MiB", &parts);
     }
     page += "<h2>Figures</h2>\n<table>\n";
-    for (name, value) in lines(report) {
-        let _infallible = writeln!(page, "<tr><td>{name}</td><td>{}</td></tr>", escaped(&value));
+    for (name, value) in summary_rows(report) {
+        let _infallible = writeln!(page, "<tr><td>{name}</td><td>{}</td></tr>", escape_html(&value));
     }
     page + "</table>\n</body></html>\n"
 }
 
 /// Renders a page that compares two reports side by side.
 pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
-    let mut page = head(&format!("{} vs. {}", escaped(&first.scenario), escaped(&second.scenario)));
-    let differences = compare::differences(first, second);
+    let mut page =
+        render_page_head(&format!("{} vs. {}", escape_html(&first.scenario), escape_html(&second.scenario)));
+    let differences = compare::differing_parameters(first, second);
     if !differences.is_empty() {
         page += "<h2>What differed</h2>\n<table><tr><th></th><th>first</th><th>second</th></tr>\n";
         for (name, first, second) in differences {
-            let (first, second) = (escaped(&first), escaped(&second));
+            let (first, second) = (escape_html(&first), escape_html(&second));
             let _infallible = writeln!(page, "<tr><td>{name}</td><td>{first}</td><td>{second}</td></tr>");
         }
         page += "</table>\n";
     }
     page += "<h2>Figures</h2>\n<table><tr><th></th><th>first</th><th>second</th><th>ratio</th></tr>\n";
-    for row in compare::rows(first, second) {
+    for row in compare::compared_metrics(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
         let (name, first, second) =
             (&row.name, compare::format_value(row.first), compare::format_value(row.second));
@@ -86,23 +87,23 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     for (label, report) in [("first", first), ("second", second)] {
         let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
         let title = format!("Throughput per second, {label}");
-        let chart = line(&ChartLine { title: &title, unit: "/s", values: &series, step: 1.0 });
+        let chart = render_line_chart(&ChartLine { title: &title, unit: "/s", values: &series, step: 1.0 });
         let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}");
     }
     page + "</body></html>\n"
 }
 
-pub(crate) fn head(name: &str) -> String {
+pub(crate) fn render_page_head(name: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width\">\
-         <title>fen bench {name}</title><style>{STYLE}</style></head><body>\n<h1>fen bench {name}</h1>\n"
+         <title>fen bench {name}</title><style>{STYLESHEET}</style></head><body>\n<h1>fen bench {name}</h1>\n"
     )
 }
 
-fn summary(report: &RunReport) -> String {
+fn render_summary(report: &RunReport) -> String {
     if !report.verified {
-        let errors: Vec<String> = report.faults.iter().map(|error| escaped(error)).collect();
+        let errors: Vec<String> = report.faults.iter().map(|error| escape_html(error)).collect();
         let items = errors.join("</li><li>");
         return format!(
             "<p class=\"bad\">The check failed, so there is no rate.</p><ul><li>{items}</li></ul>\n"
@@ -110,22 +111,31 @@ fn summary(report: &RunReport) -> String {
     }
     let rate = match (report.per_second, report.ready_ms) {
         (_, Some(ready)) => format!("ready after {ready:.0} ms"),
-        (Some(rate), None) => format!("{} {}/s", with_separators(rate), rate_unit(report)),
+        (Some(rate), None) => format!("{} {}/s", format_thousands(rate), rate_unit(report)),
         (None, None) => "no rate: debug builds are not measured".to_owned(),
     };
     format!("<p class=\"rate\">{rate}</p>\n<p>Verified: {}.</p>\n", verification_summary(report))
 }
 
 fn time_series_charts(report: &RunReport) -> String {
-    let step = SLICE.as_secs_f64();
+    let step = SLICE_DURATION.as_secs_f64();
     // Drop the last slice: it is usually partial, so its rate would be misleading.
     let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
     let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
     let max_latencies: Vec<f64> =
-        complete_slices.iter().map(|slice| milliseconds(slice.latency_max)).collect();
-    let rate = line(&ChartLine { title: "Transfers per second over time", unit: "/s", values: &rates, step });
-    let tail =
-        line(&ChartLine { title: "Maximum latency over time", unit: "ms", values: &max_latencies, step });
+        complete_slices.iter().map(|slice| micros_to_millis(slice.latency_max)).collect();
+    let rate = render_line_chart(&ChartLine {
+        title: "Transfers per second over time",
+        unit: "/s",
+        values: &rates,
+        step,
+    });
+    let tail = render_line_chart(&ChartLine {
+        title: "Maximum latency over time",
+        unit: "ms",
+        values: &max_latencies,
+        step,
+    });
     format!(
         "<h2>Transfers per second, in tenths of a second</h2>\n{rate}\
          <h2>The longest latency in each tenth of a second</h2>\n{tail}"
@@ -133,7 +143,7 @@ fn time_series_charts(report: &RunReport) -> String {
 }
 
 /// Renders the count and throughput of each phase of a multi-phase scenario.
-fn phases(report: &RunReport) -> String {
+fn render_phases(report: &RunReport) -> String {
     let rates: Vec<(&str, f64)> = report
         .phases
         .iter()
@@ -150,10 +160,10 @@ fn phases(report: &RunReport) -> String {
             table,
             "<tr><td>{}</td><td class=\"figure\">{}</td><td class=\"figure\">{:.2}</td>\
              <td class=\"figure\">{}</td><td class=\"figure\">{}</td><td class=\"figure\">{}</td></tr>",
-            escaped(&phase.name),
-            with_separators(phase.done),
+            escape_html(&phase.name),
+            format_thousands(phase.done),
             phase.seconds,
-            phase.per_second.map_or(String::new(), with_separators),
+            phase.per_second.map_or(String::new(), format_thousands),
             latency(|latency| latency.p50),
             latency(|latency| latency.p99),
         );
@@ -182,7 +192,7 @@ mod tests {
             slices: vec![Slice { done: 100, latency_max: 5 }; 20],
             ..RunReport::default()
         };
-        let page = page(&report);
+        let page = render_report_page(&report);
         assert!(
             page.contains("1,000,000 transfers/s") && page.contains("a&lt;b") && page.contains("<polyline")
         );
@@ -203,7 +213,7 @@ mod tests {
     #[test]
     fn a_failed_check_shows_no_rate() {
         let report = RunReport { faults: vec!["account 7 is short".to_owned()], ..RunReport::default() };
-        let page = page(&report);
+        let page = render_report_page(&report);
         assert!(page.contains("account 7 is short") && !page.contains("transfers/s"));
     }
 }

@@ -11,10 +11,10 @@
 mod check;
 mod stream;
 
-pub use check::Expected;
+pub use check::ExpectedLoanTotals;
 pub use stream::{BorrowerAction, BorrowerCommands, BorrowerRange};
 
-use crate::workload::{Random, YUAN};
+use crate::workload::{CNY_LEDGER, WorkloadRng};
 use fen_book::loan::order::LoanId;
 use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_ledger::{Account, AccountFlags, AccountId, Code};
@@ -50,7 +50,7 @@ pub struct Borrowers {
 
 /// The terms of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Terms {
+pub struct BorrowerLoanTerms {
     /// The principal, in fen.
     pub principal: u64,
     /// The number of equal-principal instalments.
@@ -61,14 +61,14 @@ pub struct Terms {
 
 /// The first instalment, in fen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Instalment {
+pub struct FirstInstalment {
     /// The principal component.
     pub principal: u64,
     /// The interest for the first period.
     pub interest: u64,
 }
 
-impl Instalment {
+impl FirstInstalment {
     /// Returns principal plus interest.
     pub const fn total(self) -> u64 {
         self.principal + self.interest
@@ -80,27 +80,27 @@ const fn div_round_half_up(numerator: u64, denominator: u64) -> u64 {
     (numerator * 2 + denominator) / (denominator * 2)
 }
 
-impl Terms {
+impl BorrowerLoanTerms {
     /// Returns the amount owed on the first due date.
-    pub fn first_instalment(self) -> Instalment {
+    pub fn first_instalment(self) -> FirstInstalment {
         let principal = div_round_half_up(self.principal, u64::from(self.periods));
         let interest = div_round_half_up(self.principal * self.daily_rate * FIRST_PERIOD_DAYS, 10_000);
-        Instalment { principal, interest }
+        FirstInstalment { principal, interest }
     }
 }
 
 impl Borrowers {
     /// Returns the terms of a borrower's first loan.
-    pub fn terms(&self, number: u64) -> Terms {
-        self.terms_of(number, 0)
+    pub fn first_loan_terms(&self, number: u64) -> BorrowerLoanTerms {
+        self.loan_terms_for_round(number, 0)
     }
 
     /// Returns the terms of the loan that a borrower takes after `round` earlier loans.
-    pub fn terms_of(&self, number: u64, round: u64) -> Terms {
-        let mut random = Random::for_batch(self.seed ^ (round << 32), number);
-        let principal = 100_000 + random.below(2_900_001);
-        let periods = [5, 10, 20][usize::try_from(random.below(3)).unwrap_or(0)];
-        Terms { principal, periods, daily_rate: 2 + random.below(4) }
+    pub fn loan_terms_for_round(&self, number: u64, round: u64) -> BorrowerLoanTerms {
+        let mut random = WorkloadRng::for_batch(self.seed ^ (round << 32), number);
+        let principal = 100_000 + random.next_below(2_900_001);
+        let periods = [5, 10, 20][usize::try_from(random.next_below(3)).unwrap_or(0)];
+        BorrowerLoanTerms { principal, periods, daily_rate: 2 + random.next_below(4) }
     }
 
     /// Returns whether the borrower has spent the entire loan by the first due date.
@@ -109,7 +109,7 @@ impl Borrowers {
     }
 
     /// Returns the zero-based day of March on which a borrower's loan is disbursed.
-    pub const fn day(number: u64) -> u64 {
+    pub const fn disbursement_day(number: u64) -> u64 {
         number % DUE_DAYS
     }
 
@@ -119,7 +119,7 @@ impl Borrowers {
     }
 
     /// Returns the loan product.
-    pub fn product(&self) -> Product {
+    pub fn loan_product(&self) -> Product {
         let percent = |numerator| Percent::new(numerator, 100);
         let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
@@ -128,8 +128,8 @@ impl Borrowers {
             ..SpecifiedTerms::default()
         };
         Product {
-            id: PRODUCT,
-            ledger: YUAN,
+            id: PRODUCT_ID,
+            ledger: CNY_LEDGER,
             terms,
             penalty_multiple: Percent::new(3, 2),
             collects: self.auto_debit,
@@ -149,23 +149,23 @@ impl Borrowers {
     }
 
     /// Returns the deposit accounts in chunks that each fit into one command.
-    pub fn accounts(&self) -> impl Iterator<Item = Vec<Account>> + use<> {
+    pub fn account_batches(&self) -> impl Iterator<Item = Vec<Account>> + use<> {
         let (base, count, step) = (self.base, self.count, fen_ledger::EVENTS_MAX);
         (0..count).step_by(step).map(move |from| {
             let numbers = from..(from + step as u64).min(count);
-            numbers.map(|number| account(base + number)).collect()
+            numbers.map(|number| borrower_account(base + number)).collect()
         })
     }
 }
 
 /// The id of the loan product.
-pub const PRODUCT: ProductId = 101;
+pub const PRODUCT_ID: ProductId = 101;
 
 /// Builds a borrower's deposit account, which cannot be overdrawn.
-fn account(number: u64) -> Account {
+fn borrower_account(number: u64) -> Account {
     Account {
         id: AccountId::new(customer_id_prefix(number) | 1),
-        ledger: YUAN,
+        ledger: CNY_LEDGER,
         code: DEPOSIT_ACCOUNT_CODE,
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
         ..Account::default()
@@ -179,13 +179,13 @@ fn customer_id_prefix(number: u64) -> u128 {
 }
 
 /// Returns the date for a zero-based day of March 2026. Day 31 is 1 April.
-pub fn day(march_offset: u64) -> Day {
+pub fn day_from_march_offset(march_offset: u64) -> Day {
     let first = Day::from_ymd(2026, 3, 1).expect("2026-03-01 is a valid date");
     first.plus_days(i64::try_from(march_offset).unwrap_or(0)).expect("the date is in range")
 }
 
 /// Returns the interest rate of a loan.
-pub(crate) fn rate(terms: Terms) -> Rate {
+pub(crate) fn interest_rate(terms: BorrowerLoanTerms) -> Rate {
     Rate::daily(Percent::new(terms.daily_rate, 100).expect("a rate in basis points is valid"))
 }
 
@@ -196,22 +196,22 @@ mod tests {
     #[test]
     fn first_interest_matches_published_example() {
         // 2,500 yuan over 31 days at 0.05 % a day: 38.75.
-        let terms = Terms { principal: 250_000, periods: 5, daily_rate: 5 };
-        assert_eq!(terms.first_instalment(), Instalment { principal: 50_000, interest: 3_875 });
+        let terms = BorrowerLoanTerms { principal: 250_000, periods: 5, daily_rate: 5 };
+        assert_eq!(terms.first_instalment(), FirstInstalment { principal: 50_000, interest: 3_875 });
     }
 
     #[test]
     fn loans_are_spread_over_the_due_days() {
         let borrowers = Borrowers { seed: 7, base: 0, count: 1_000, auto_debit: true };
         assert_eq!((0..DUE_DAYS).map(|day| borrowers.count_on_day(day)).sum::<u64>(), 1_000);
-        assert_eq!(borrowers.terms(3), borrowers.terms(3));
+        assert_eq!(borrowers.first_loan_terms(3), borrowers.first_loan_terms(3));
         for number in 0..1_000 {
-            let terms = borrowers.terms(number);
+            let terms = borrowers.first_loan_terms(number);
             assert!(
                 terms.first_instalment().total() < terms.principal,
                 "the disbursed amount covers the first instalment"
             );
         }
-        assert_eq!(day(31), Day::from_ymd(2026, 4, 1).unwrap());
+        assert_eq!(day_from_march_offset(31), Day::from_ymd(2026, 4, 1).unwrap());
     }
 }

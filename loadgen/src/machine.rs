@@ -52,13 +52,13 @@ pub fn file_system(path: &Path) -> &'static str {
         0x2fc1_2fc1 => "zfs",
         0x794c_7630 => "overlay",
         0x6969 => "nfs",
-        TMPFS => "tmpfs",
+        TMPFS_MAGIC => "tmpfs",
         0x8584_58f6 => "ramfs",
         _ => "unknown",
     }
 }
 
-const TMPFS: u64 = 0x0102_1994;
+const TMPFS_MAGIC: u64 = 0x0102_1994;
 
 /// Returns whether the path is on an in-memory file system.
 pub fn is_in_memory(path: &Path) -> bool {

@@ -12,7 +12,7 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const IDLE_DURATION: Duration = Duration::from_secs(1);
 const BACKGROUND_TIMEOUT: Duration = Duration::from_mins(2);
 
-fn cpu(clock: ClockId) -> Duration {
+fn read_cpu_clock(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
     Duration::new(seconds, u32::try_from(time.tv_nsec).unwrap_or(0))
@@ -20,12 +20,12 @@ fn cpu(clock: ClockId) -> Duration {
 
 /// Returns the CPU time of all threads of this process.
 pub fn process_cpu() -> Duration {
-    cpu(ClockId::ProcessCPUTime)
+    read_cpu_clock(ClockId::ProcessCPUTime)
 }
 
 /// Returns the CPU time of the current thread.
 pub fn thread_cpu() -> Duration {
-    cpu(ClockId::ThreadCPUTime)
+    read_cpu_clock(ClockId::ThreadCPUTime)
 }
 
 /// Resident memory of this process, in bytes.
@@ -38,7 +38,7 @@ pub struct ResidentMemory {
 }
 
 /// Reads resident memory from `/proc/self/status`. Returns zeros if the file does not exist.
-pub fn resident() -> ResidentMemory {
+pub fn read_resident_memory() -> ResidentMemory {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     ResidentMemory {
         current: parse_kb_field_as_bytes(&status, "VmRSS:"),
@@ -80,7 +80,7 @@ pub fn written_bytes() -> Option<u64> {
 
 /// The combined resource usage of a set of processes.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Usage {
+pub struct ProcessUsage {
     /// Resident memory, in bytes.
     pub resident: u64,
     /// The sum of the processes' peak resident memory.
@@ -91,10 +91,10 @@ pub struct Usage {
     pub written: u64,
 }
 
-impl Usage {
+impl ProcessUsage {
     /// Returns the combined usage of these processes. A process that has exited counts as zero.
-    pub fn of_all(processes: &[u32]) -> Self {
-        processes.iter().map(|process| Self::of(*process)).fold(Self::default(), Self::plus)
+    pub fn read_for_processes(processes: &[u32]) -> Self {
+        processes.iter().map(|process| Self::read_for_process(*process)).fold(Self::default(), Self::plus)
     }
 
     fn plus(self, other: Self) -> Self {
@@ -106,7 +106,7 @@ impl Usage {
         }
     }
 
-    fn of(process: u32) -> Self {
+    fn read_for_process(process: u32) -> Self {
         let text =
             |file: &str| std::fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default();
         let (status, io) = (text("status"), text("io"));
@@ -130,7 +130,10 @@ pub(crate) fn process_ticks(process: u32) -> Duration {
 ///
 /// The work has ended once the processes have been nearly idle for a second. The wait is bounded, and skipped
 /// in a debug build, which is not measured.
-pub fn wait_for_background_work(processes: u32, usage: impl Fn() -> Usage) -> (Duration, Usage) {
+pub fn wait_for_background_work(
+    processes: u32,
+    usage: impl Fn() -> ProcessUsage,
+) -> (Duration, ProcessUsage) {
     let started = Instant::now();
     let (mut busy_until, mut previous) = (started, usage());
     let mut settled = previous;
@@ -177,7 +180,7 @@ pub fn to_f64(count: u64) -> f64 {
 }
 
 /// Returns the ratio, or zero if the divisor is not positive.
-pub fn ratio(dividend: f64, divisor: f64) -> f64 {
+pub fn ratio_or_zero(dividend: f64, divisor: f64) -> f64 {
     if divisor > 0.0 { dividend / divisor } else { 0.0 }
 }
 
@@ -189,7 +192,7 @@ mod tests {
     fn usage_is_read_by_process_id() {
         let stat = "7 (a) b) R 1 1 1 0 -1 0 1 0 0 0 150 50 0 0 20 0 1";
         assert_eq!(parse_cpu_time(stat), Duration::from_secs(2));
-        assert!(Usage::of_all(&[std::process::id(), u32::MAX]).resident > 100_000);
+        assert!(ProcessUsage::read_for_processes(&[std::process::id(), u32::MAX]).resident > 100_000);
     }
 
     #[test]
@@ -208,7 +211,7 @@ mod tests {
             sum = std::hint::black_box(sum ^ number);
         }
         assert!(process_cpu() >= thread_cpu() && thread_cpu() > Duration::ZERO, "{sum}");
-        let memory = resident();
+        let memory = read_resident_memory();
         assert!(
             memory.peak >= memory.current && memory.current > 100_000,
             "from a single reading, since other tests allocate memory concurrently"

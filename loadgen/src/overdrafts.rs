@@ -9,7 +9,7 @@ use fen_ledger::{
 };
 
 /// More than any run can transfer, so that the limit changes no result.
-const LIMIT: Amount = Amount::new(1 << 70);
+const OVERDRAFT_LIMIT: Amount = Amount::new(1 << 70);
 
 /// Opens the accounts of a workload, each with an overdraft limit unless the workload constrains its balance.
 ///
@@ -22,7 +22,8 @@ pub(crate) fn open_accounts_with_limits(
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
     for numbers in workload.account_batches() {
-        let openings: Vec<AccountOpening> = numbers.map(|number| opening(workload.account(number))).collect();
+        let openings: Vec<AccountOpening> =
+            numbers.map(|number| opening_with_overdraft(workload.account(number))).collect();
         // An opening is twice as large as an account.
         for openings in openings.chunks(EVENTS_MAX / 2) {
             let Reply::Openings(results) = target.submit(Body::Openings(openings.to_vec()))?.wait()? else {
@@ -43,8 +44,8 @@ pub(crate) fn open_accounts_with_limits(
     Ok(())
 }
 
-fn opening(account: Account) -> AccountOpening {
+fn opening_with_overdraft(account: Account) -> AccountOpening {
     let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-    let limit = if account.flags.contains(flags) { Amount::ZERO } else { LIMIT };
+    let limit = if account.flags.contains(flags) { Amount::ZERO } else { OVERDRAFT_LIMIT };
     AccountOpening { account: Account { flags, ..account }, limit, ..AccountOpening::default() }
 }

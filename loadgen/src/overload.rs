@@ -11,10 +11,10 @@ mod affinity;
 
 use crate::ProgressWatch;
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{Usage, to_f64};
+use crate::measure::{ProcessUsage, to_f64};
 use crate::run_dir::RunDir;
-use crate::target::{Cluster, Target as _};
-use crate::workload::{YUAN, account_id, uuid_v7};
+use crate::target::{ClusterTarget, Target as _};
+use crate::workload::{CNY_LEDGER, account_id, uuid_v7};
 use affinity::SeparateCpus;
 use fen_api::error::default_code;
 use fen_api::wire::ledger_client::LedgerClient;
@@ -34,13 +34,13 @@ const OVERLOAD_FACTOR: f64 = 3.0;
 /// The share of the capacity that goodput must exceed.
 const GOODPUT_SHARE_MIN: f64 = 0.8;
 /// An acknowledgement that takes longer than this is not goodput.
-const DEADLINE: Duration = Duration::from_secs(2);
+const GOODPUT_DEADLINE: Duration = Duration::from_secs(2);
 /// A command without a response after this long is abandoned.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The number of times that each loop runs.
-const ROUNDS: u32 = 3;
-const ACCOUNTS: u64 = 1_000;
-const CONNECTIONS: usize = 8;
+const ROUNDS_PER_LOOP: u32 = 3;
+const ACCOUNT_COUNT: u64 = 1_000;
+const CONNECTION_COUNT: usize = 8;
 /// The number of transfers that the closed loop keeps in flight, and the most commands that it uses for them.
 const CLOSED_LOOP_TRANSFERS: u32 = 65_536;
 const CLOSED_LOOP_COMMANDS_MAX: u32 = 256;
@@ -132,7 +132,7 @@ struct OutcomeCounts {
 }
 
 impl OutcomeCounts {
-    fn add(&mut self, other: &Self) {
+    fn add_counts(&mut self, other: &Self) {
         self.timely += other.timely;
         self.late += other.late;
         self.shed += other.shed;
@@ -140,7 +140,7 @@ impl OutcomeCounts {
         self.elapsed += other.elapsed;
     }
 
-    fn record(&mut self, outcome: Result<CommandOutcome, tokio::task::JoinError>) {
+    fn record_outcome(&mut self, outcome: Result<CommandOutcome, tokio::task::JoinError>) {
         match outcome.unwrap_or(CommandOutcome::Unknown) {
             CommandOutcome::Timely => self.timely += 1,
             CommandOutcome::Late => self.late += 1,
@@ -156,15 +156,15 @@ type SendCommand = Box<dyn FnMut(Instant) -> Pin<Box<dyn Future<Output = Command
 /// Connects to the leader without the Rust client, which would merge calls and retry them.
 async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
     let mut clients = Vec::new();
-    for _ in 0..CONNECTIONS {
+    for _ in 0..CONNECTION_COUNT {
         let client = LedgerClient::connect(format!("http://{address}")).await;
         clients.push(client.map_err(|error| LoadError::Process(format!("{address}: {error}")))?);
     }
     let transfer = |number: u32| Transfer {
-        debit_account_id: account_id(u64::from(number) % ACCOUNTS),
-        credit_account_id: account_id(u64::from(number + 1) % ACCOUNTS),
+        debit_account_id: account_id(u64::from(number) % ACCOUNT_COUNT),
+        credit_account_id: account_id(u64::from(number + 1) % ACCOUNT_COUNT),
         amount: Amount::new(1),
-        ledger: YUAN,
+        ledger: CNY_LEDGER,
         code: Code::new(1),
         ..Transfer::default()
     };
@@ -180,8 +180,8 @@ async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
         let mut client = clients[0].clone();
         Box::pin(async move {
             match tokio::time::timeout(RESPONSE_TIMEOUT, client.submit(message)).await {
-                Ok(Ok(reply)) if !all_created(reply.get_ref()) => CommandOutcome::Unknown,
-                Ok(Ok(_)) if due.elapsed() <= DEADLINE => CommandOutcome::Timely,
+                Ok(Ok(reply)) if !are_all_created(reply.get_ref()) => CommandOutcome::Unknown,
+                Ok(Ok(_)) if due.elapsed() <= GOODPUT_DEADLINE => CommandOutcome::Timely,
                 Ok(Ok(_)) => CommandOutcome::Late,
                 Ok(Err(status)) if default_code(status.code()) == ErrorCode::Overloaded => {
                     CommandOutcome::Shed
@@ -192,7 +192,7 @@ async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
     }))
 }
 
-fn all_created(reply: &wire::PackedResults) -> bool {
+fn are_all_created(reply: &wire::PackedResults) -> bool {
     let is_created = |result: &records::PackedResult| {
         CreateTransferStatus::from_number(result.status) == Some(CreateTransferStatus::Created)
     };
@@ -201,7 +201,11 @@ fn all_created(reply: &wire::PackedResults) -> bool {
 
 /// Sends commands for the plan's duration: one per `interval` if it is set, and otherwise whenever a response
 /// arrives.
-async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option<Duration>) -> OutcomeCounts {
+async fn offer_load(
+    send: &mut SendCommand,
+    plan: &OverloadPlan<'_>,
+    interval: Option<Duration>,
+) -> OutcomeCounts {
     let window = match interval {
         Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch).min(BACKLOG_COMMANDS_MAX),
         None => (CLOSED_LOOP_TRANSFERS / plan.batch).min(CLOSED_LOOP_COMMANDS_MAX),
@@ -210,7 +214,7 @@ async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option
     let mut due = start;
     while start.elapsed() < plan.duration {
         while let Some(outcome) = in_flight.try_join_next() {
-            counts.record(outcome);
+            counts.record_outcome(outcome);
         }
         if let Some(interval) = interval {
             due += interval;
@@ -221,7 +225,7 @@ async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option
             if in_flight.len() >= window
                 && let Some(outcome) = in_flight.join_next().await
             {
-                counts.record(outcome);
+                counts.record_outcome(outcome);
             }
             due = Instant::now();
         }
@@ -230,7 +234,7 @@ async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option
         }
     }
     while let Some(outcome) = in_flight.join_next().await {
-        counts.record(outcome);
+        counts.record_outcome(outcome);
     }
     counts.elapsed = start.elapsed();
     counts
@@ -238,7 +242,7 @@ async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option
 
 /// Compares the ledger with the outcomes of both measurements, and audits all replicas.
 fn verify(
-    admin: &Cluster,
+    admin: &ClusterTarget,
     ids: &[AccountId],
     phases: [&OutcomeCounts; 2],
     batch: u32,
@@ -275,30 +279,32 @@ pub fn run(
         .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
     let layout = LocalClusterLayout { nodes: 3, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
     let processes = LocalCluster::start_quietly(program, &layout.ensure_config_files(data_dir.path())?)?;
-    let admin = Cluster::connect_local(&processes)?;
+    let admin = ClusterTarget::connect_local(&processes)?;
     admin.block_on(processes.bootstrap(1))?;
-    let ids: Vec<AccountId> = (0..ACCOUNTS).map(account_id).collect();
+    let ids: Vec<AccountId> = (0..ACCOUNT_COUNT).map(account_id).collect();
     let account =
-        |id: &AccountId| Account { id: *id, ledger: YUAN, code: Code::new(1), ..Account::default() };
-    admin.block_on(admin.client().create_accounts(&ids.iter().map(account).collect::<Vec<_>>()))?;
-    let leader = admin.leader(1)?;
-    let node = (0..processes.size()).map(|index| processes.node(index)).find(|node| node.0 == leader);
+        |id: &AccountId| Account { id: *id, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() };
+    admin.block_on(admin.next_client().create_accounts(&ids.iter().map(account).collect::<Vec<_>>()))?;
+    let leader = admin.wait_for_leader(1)?;
+    let node =
+        (0..processes.node_count()).map(|index| processes.node_details(index)).find(|node| node.0 == leader);
     let (_, process, _, address) = node.ok_or_else(|| LoadError::Process("no leader".to_owned()))?;
     let mut send = admin.block_on(connect(&address.to_string(), plan.batch))?;
-    let peak_memory = || Usage::of_all(process.as_slice()).resident_peak;
+    let peak_memory = || ProcessUsage::read_for_processes(process.as_slice()).resident_peak;
     let terms = || -> LoadResult<u64> {
-        Ok(admin.block_on(admin.client().status())?.groups.iter().map(|group| group.term).sum())
+        Ok(admin.block_on(admin.next_client().status())?.groups.iter().map(|group| group.term).sum())
     };
     let rate = |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch) / time.as_secs_f64();
 
-    let nodes: Vec<u32> = (0..processes.size()).filter_map(|index| processes.node(index).1).collect();
+    let nodes: Vec<u32> =
+        (0..processes.node_count()).filter_map(|index| processes.node_details(index).1).collect();
     let separate_cpus = SeparateCpus::assign(&nodes);
     let (mut closed, mut open) = (OutcomeCounts::default(), OutcomeCounts::default());
     let (mut memory_before, mut terms_before) = (0, 0);
-    for round in 0..ROUNDS {
+    for round in 0..ROUNDS_PER_LOOP {
         progress.step("capacity", 1);
-        let counts = admin.block_on(offer(&mut send, plan, None));
-        closed.add(&counts);
+        let counts = admin.block_on(offer_load(&mut send, plan, None));
+        closed.add_counts(&counts);
         if round == 0 {
             (memory_before, terms_before) = (peak_memory(), terms()?);
         }
@@ -306,7 +312,7 @@ pub fn run(
         if capacity > 0.0 {
             progress.step("overload", 1);
             let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
-            open.add(&admin.block_on(offer(&mut send, plan, Some(interval))));
+            open.add_counts(&admin.block_on(offer_load(&mut send, plan, Some(interval))));
         }
     }
     let capacity = rate(closed.timely + closed.late, closed.elapsed);
@@ -320,7 +326,7 @@ pub fn run(
     if !faults.is_empty() {
         return Ok(OverloadReport { faults, ..OverloadReport::default() });
     }
-    let offered = rate(open.timely + open.late + open.shed + open.unknown, plan.duration * ROUNDS);
+    let offered = rate(open.timely + open.late + open.shed + open.unknown, plan.duration * ROUNDS_PER_LOOP);
     let goodput = rate(open.timely, open.elapsed);
     let is_fully_offered = offered >= 0.95 * OVERLOAD_FACTOR * capacity;
     Ok(OverloadReport {
@@ -330,7 +336,7 @@ pub fn run(
         capacity_per_second: capacity,
         offered_per_second: offered,
         goodput_per_second: goodput,
-        shed_per_second: rate(open.shed, plan.duration * ROUNDS),
+        shed_per_second: rate(open.shed, plan.duration * ROUNDS_PER_LOOP),
         resident_peak_bytes_at_capacity: memory_before,
         resident_peak_bytes: memory,
         elections,

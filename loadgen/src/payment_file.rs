@@ -35,7 +35,7 @@ pub(crate) fn process_error(error: &dyn std::fmt::Display) -> LoadError {
 
 impl FileSubmission<'_> {
     /// Processes the file, from reading it to its last outcome. `on_progress` receives counts of completed items.
-    pub(crate) fn process(
+    pub(crate) fn process_file(
         &self,
         books: &(dyn PaymentLedger + Sync),
         on_progress: &dyn Fn(u64),
@@ -52,14 +52,15 @@ impl FileSubmission<'_> {
         };
         let file_store = FileStore::new(self.store.to_owned());
         let started = Instant::now();
-        let validated = file_store.store(books, path, (&rules, self.rules), &submission, &mut |_| {});
+        let validated =
+            file_store.validate_and_store(books, path, (&rules, self.rules), &submission, &mut |_| {});
         let validated = validated.map_err(|error| process_error(&error))?;
         let check = started.elapsed();
         let reply = books.registry(&BatchOrder::Enter(Box::new(validated.file)));
         let entry = reply.map_err(|error| process_error(&error))?.entry;
         let entry =
             entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
-        let stored = file_store.find(&entry).map_err(|error| process_error(&error))?;
+        let stored = file_store.open_entry(&entry).map_err(|error| process_error(&error))?;
         let mut seen = 0;
         let finished = stored.execute(books, &entry, today, &mut |progress| {
             on_progress(progress.position.saturating_sub(seen));

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The city's population without local household registration in 2024.
-pub(crate) const POPULATION: u64 = 11_679_400;
+pub(crate) const MIGRANT_POPULATION: u64 = 11_679_400;
 
 /// The maximum number of transfers in a run.
 const TRANSFERS_MAX: u64 = 100_000_000_000;
@@ -105,7 +105,7 @@ impl Scenario {
 
 /// The processes that hold the ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Hosting {
+pub enum LedgerHosting {
     /// One replica is a library in the client's process. Several are servers.
     Embedded,
     /// Servers, even for one replica.
@@ -125,13 +125,13 @@ pub enum BalanceRule {
 
 /// The parameters of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Plan {
+pub struct BenchmarkPlan {
     /// The scenario to run.
     pub scenario: Scenario,
     /// The number of replicas.
     pub replicas: u16,
     /// The processes that hold the ledger.
-    pub hosting: Hosting,
+    pub hosting: LedgerHosting,
     /// Whether each client has its own connection. Otherwise they share four, and small requests are merged.
     pub own_connections: bool,
     /// The contents of the user-data fields and the code.
@@ -177,9 +177,9 @@ pub struct Plan {
     pub data: Option<PathBuf>,
 }
 
-impl Plan {
+impl BenchmarkPlan {
     /// Returns the default plan for a scenario.
-    pub fn of(scenario: Scenario) -> Self {
+    pub fn for_scenario(scenario: Scenario) -> Self {
         let (transfers, batch, clients, in_flight) = match scenario {
             Scenario::Transfers | Scenario::Restart => (10_000_000, events_max(), 4, 4),
             Scenario::Singles => (200_000, 1, 32, 1),
@@ -194,7 +194,7 @@ impl Plan {
             Scenario::Decisions => (20_000, 1, 8, 1),
         };
         let loans = if scenario == Scenario::Shenzhen {
-            POPULATION / 100
+            MIGRANT_POPULATION / 100
         } else if scenario.has_loans() {
             1_000_000
         } else {
@@ -203,7 +203,7 @@ impl Plan {
         Self {
             scenario,
             replicas: if scenario == Scenario::Failover { 3 } else { 1 },
-            hosting: Hosting::Embedded,
+            hosting: LedgerHosting::Embedded,
             own_connections: scenario.posts_transfers(),
             fields: if scenario.posts_transfers() { RecordFields::Filled } else { RecordFields::Zero },
             all_due: false,
@@ -229,18 +229,18 @@ impl Plan {
     }
 
     /// Returns the same plan with a measured phase of fixed duration instead of a fixed number of transfers.
-    pub fn lasting(self, duration: Duration) -> Self {
+    pub fn with_fixed_duration(self, duration: Duration) -> Self {
         Self { transfers: TRANSFERS_MAX, duration_max: Some(duration), ..self }
     }
 
     /// Returns the duration of the measured phase, if it is fixed.
-    pub(crate) fn duration(&self) -> Option<Duration> {
+    pub(crate) fn fixed_duration(&self) -> Option<Duration> {
         self.duration_max.filter(|_| self.transfers == TRANSFERS_MAX)
     }
 
     /// Returns whether the ledger runs in the client's process.
     pub fn is_embedded(&self) -> bool {
-        self.replicas == 1 && self.hosting == Hosting::Embedded
+        self.replicas == 1 && self.hosting == LedgerHosting::Embedded
     }
 
     /// Returns the number of connections that are each reserved for one client of a client process.
@@ -261,7 +261,7 @@ impl Plan {
             ids,
             hot,
             kinds,
-            base: self.base(),
+            base: self.account_number_offset(),
             crossing: cross_shard,
             refused_percent: rejected_percent,
             fields: self.fields,
@@ -270,25 +270,25 @@ impl Plan {
 
     /// Returns the offset of the account numbers, so that runs with different seeds on one cluster do not
     /// collide.
-    pub fn base(&self) -> u64 {
+    pub fn account_number_offset(&self) -> u64 {
         (self.seed & 0xf_ffff) << 40
     }
 
     /// Returns the number of batches in the measured phase.
-    pub fn batches(&self) -> u64 {
+    pub fn batch_count(&self) -> u64 {
         self.transfers.div_ceil(u64::from(self.batch))
     }
 
     /// Returns the number of warm-up batches: a tenth of the measured ones, capped at 500,000 transfers.
     pub(crate) fn warm_up_batches(&self) -> u64 {
-        (self.batches() / 10).min(500_000 / u64::from(self.batch))
+        (self.batch_count() / 10).min(500_000 / u64::from(self.batch))
     }
 
     /// Validates that every parameter is in range.
     ///
     /// # Errors
     /// Returns [`LoadError::Parameter`] naming the parameter that is out of range.
-    pub fn check(&self) -> LoadResult<()> {
+    pub fn validate(&self) -> LoadResult<()> {
         let invalid = |message: String| Err(LoadError::Parameter(message));
         let has_loans = self.scenario.has_loans();
         let (batch, item_name) = if self.scenario == Scenario::Decisions {
@@ -370,7 +370,7 @@ impl Plan {
         }
         let is_transfer_scenario =
             matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
-        if self.duration().is_some() && !is_transfer_scenario {
+        if self.fixed_duration().is_some() && !is_transfer_scenario {
             return invalid("--duration applies only to transfers, singles, mixed and scale");
         }
         if self.balances == BalanceRule::OverdraftLimit && !is_transfer_scenario {
@@ -386,7 +386,7 @@ impl Plan {
     }
 
     /// Returns a report with the parameters and the machine filled in, but no results.
-    pub(crate) fn report(&self, data_dir: &Path) -> RunReport {
+    pub(crate) fn initial_report(&self, data_dir: &Path) -> RunReport {
         let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         RunReport {
             scenario: self.scenario.name().to_owned(),

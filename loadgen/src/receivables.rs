@@ -10,7 +10,7 @@ use crate::error::{LoadError, LoadResult};
 use crate::rejections::RejectionCounts;
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
-use crate::workload::{Random, account_id};
+use crate::workload::{WorkloadRng, account_id};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
@@ -31,7 +31,7 @@ const PAIRS_MAX: u64 = 50_000;
 
 /// A stream of receivable assignments. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Assignments {
+pub struct AssignmentStream {
     /// The workload seed. Must not be zero.
     pub seed: u64,
     /// The offset of the account and operation numbers.
@@ -43,14 +43,14 @@ pub struct Assignments {
 }
 
 /// An assignment of part of a receivable. The receivable and both accounts are identified by number.
-struct Assignment {
+struct GeneratedAssignment {
     receivable: u64,
     from: u64,
     to: u64,
     amount: u64,
 }
 
-impl Assignments {
+impl AssignmentStream {
     /// Returns the number of receivables: one per debtor.
     pub fn receivable_count(&self) -> u64 {
         (self.accounts / DEBTOR_ONE_IN).max(1)
@@ -60,7 +60,7 @@ impl Assignments {
         self.accounts - self.receivable_count()
     }
 
-    fn account(&self, number: u64) -> AccountId {
+    fn account_id_for(&self, number: u64) -> AccountId {
         account_id(self.base + number)
     }
 
@@ -69,31 +69,31 @@ impl Assignments {
     }
 
     /// Returns the original supplier of a receivable.
-    fn supplier(&self, receivable: u64) -> u64 {
+    fn supplier_number(&self, receivable: u64) -> u64 {
         self.receivable_count() + receivable % self.supplier_count()
     }
 
-    fn order(&self, receivable: u64, act: ReceivableAction) -> AgreementOrder {
+    fn build_operation(&self, receivable: u64, act: ReceivableAction) -> AgreementOrder {
         let order = ReceivableOrder { receivable_id: self.receivable_id(receivable), act };
         AgreementOrder {
-            account_id: self.account(receivable),
+            account_id: self.account_id_for(receivable),
             effective_on: BusinessDate::default(),
             act: AgreementAction::Receivable(order),
         }
     }
 
     /// Returns the operations that confirm all receivables, in chunks that each fit into one command.
-    pub fn confirmations(&self) -> impl Iterator<Item = Body> + '_ {
+    pub fn confirmation_batches(&self) -> impl Iterator<Item = Body> + '_ {
         let due_on = Day::from_ymd(2099, 12, 31).expect("a day");
         let confirm = move |receivable| {
             let act = ReceivableAction::Confirm {
-                supplier: self.account(self.supplier(receivable)),
+                supplier: self.account_id_for(self.supplier_number(receivable)),
                 amount: Amount::new(u128::from(RECEIVABLE_AMOUNT)),
                 due_on,
                 is_elsewhere: false,
                 late: LateTerms::default(),
             };
-            self.order(receivable, act)
+            self.build_operation(receivable, act)
         };
         let step = u64::from(self.batch);
         (0..self.receivable_count().div_ceil(step)).map(move |chunk_index| {
@@ -104,46 +104,48 @@ impl Assignments {
 
     /// Returns the assignment with this number. Even numbers are from the original supplier; odd numbers
     /// reassign half of the previous assignment.
-    fn assignment(&self, number: u64) -> Assignment {
+    fn generate_assignment(&self, number: u64) -> GeneratedAssignment {
         let pair = number / 2;
         let receivable = pair % self.receivable_count();
-        let mut random = Random::for_batch(self.seed, pair);
+        let mut random = WorkloadRng::for_batch(self.seed, pair);
         let other_suppliers = self.supplier_count() - 1;
         let next = |from: u64, step: u64| {
             self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.supplier_count()
         };
-        let first = self.supplier(receivable);
-        let second = next(first, random.below(other_suppliers));
-        let third = next(second, random.below(other_suppliers));
-        let amount = 1 + random.below(PAIRS_MAX);
+        let first = self.supplier_number(receivable);
+        let second = next(first, random.next_below(other_suppliers));
+        let third = next(second, random.next_below(other_suppliers));
+        let amount = 1 + random.next_below(PAIRS_MAX);
         if number.is_multiple_of(2) {
-            Assignment { receivable, from: first, to: second, amount: 2 * amount }
+            GeneratedAssignment { receivable, from: first, to: second, amount: 2 * amount }
         } else {
-            Assignment { receivable, from: second, to: third, amount }
+            GeneratedAssignment { receivable, from: second, to: third, amount }
         }
     }
 
-    fn numbers(&self, batch: u64) -> std::ops::Range<u64> {
+    fn assignment_numbers(&self, batch: u64) -> std::ops::Range<u64> {
         let size = u64::from(self.batch);
         (batch * size)..((batch + 1) * size)
     }
 }
 
-impl CommandStream for Assignments {
+impl CommandStream for AssignmentStream {
     fn body(&self, batch: u64) -> Body {
         let order = |number| {
-            let Assignment { receivable, from, to, amount } = self.assignment(number);
+            let GeneratedAssignment { receivable, from, to, amount } = self.generate_assignment(number);
             let assignment = Passing {
                 id: 1 << 126 | u128::from(self.base) << 64 | u128::from(number),
-                from: self.account(from),
-                to: self.account(to),
+                from: self.account_id_for(from),
+                to: self.account_id_for(to),
                 amount: Amount::new(u128::from(amount)),
                 with_recourse: false,
                 is_elsewhere: false,
             };
-            self.order(receivable, ReceivableAction::Pass(assignment))
+            self.build_operation(receivable, ReceivableAction::Pass(assignment))
         };
-        Body::Agreements(AgreementCommand::Orders(self.numbers(batch).map(order).collect()).encode())
+        Body::Agreements(
+            AgreementCommand::Orders(self.assignment_numbers(batch).map(order).collect()).encode(),
+        )
     }
 
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
@@ -158,30 +160,35 @@ impl CommandStream for Assignments {
 }
 
 /// The expected holdings.
-pub struct Expected {
-    assignments: Assignments,
+pub struct ExpectedHoldings {
+    assignments: AssignmentStream,
     /// The holdings of each receivable, by holder id.
     held: Vec<BTreeMap<u128, u64>>,
 }
 
-impl Expected {
+impl ExpectedHoldings {
     /// Returns the holdings just after the receivables were confirmed.
-    pub fn new(assignments: Assignments) -> Self {
+    pub fn new(assignments: AssignmentStream) -> Self {
         let first = |receivable| {
-            BTreeMap::from([(assignments.account(assignments.supplier(receivable)).get(), RECEIVABLE_AMOUNT)])
+            BTreeMap::from([(
+                assignments.account_id_for(assignments.supplier_number(receivable)).get(),
+                RECEIVABLE_AMOUNT,
+            )])
         };
         Self { assignments, held: (0..assignments.receivable_count()).map(first).collect() }
     }
 
     /// Applies a command, skipping the operations that were rejected.
-    pub fn add(&mut self, batch: u64, outcomes: &RejectionCounts) {
+    pub fn add_batch(&mut self, batch: u64, outcomes: &RejectionCounts) {
         let rejected: Vec<u32> = outcomes.rejected_indices(batch).collect();
-        for (index, number) in (0_u32..).zip(self.assignments.numbers(batch)) {
+        for (index, number) in (0_u32..).zip(self.assignments.assignment_numbers(batch)) {
             if rejected.binary_search(&index).is_ok() {
                 continue;
             }
-            let Assignment { receivable, from, to, amount } = self.assignments.assignment(number);
-            let (from, to) = (self.assignments.account(from).get(), self.assignments.account(to).get());
+            let GeneratedAssignment { receivable, from, to, amount } =
+                self.assignments.generate_assignment(number);
+            let (from, to) =
+                (self.assignments.account_id_for(from).get(), self.assignments.account_id_for(to).get());
             let Some(held) =
                 usize::try_from(receivable).ok().and_then(|receivable| self.held.get_mut(receivable))
             else {
@@ -201,7 +208,7 @@ impl Expected {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+    pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
         for (receivable, expected) in (0_u64..).zip(&self.held) {
             let id = self.assignments.receivable_id(receivable);
@@ -229,9 +236,9 @@ mod tests {
 
     #[test]
     fn holdings_sum_to_the_confirmed_amount() {
-        let assignments = Assignments { seed: 7, base: 0, accounts: 100, batch: 64 };
-        let mut expected = Expected::new(assignments);
-        (0..50).for_each(|batch| expected.add(batch, &RejectionCounts::default()));
+        let assignments = AssignmentStream { seed: 7, base: 0, accounts: 100, batch: 64 };
+        let mut expected = ExpectedHoldings::new(assignments);
+        (0..50).for_each(|batch| expected.add_batch(batch, &RejectionCounts::default()));
         assert_eq!(expected.held.len(), 10);
         for held in &expected.held {
             assert_eq!(held.values().sum::<u64>(), RECEIVABLE_AMOUNT);

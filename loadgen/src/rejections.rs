@@ -11,7 +11,7 @@ pub struct RejectionCounts {
 
 impl RejectionCounts {
     /// Records the rejected events of a batch.
-    pub fn record(&mut self, batch: u64, counts_by_status: Vec<RejectedEvent>) {
+    pub fn record_batch(&mut self, batch: u64, counts_by_status: Vec<RejectedEvent>) {
         if !counts_by_status.is_empty() {
             self.rejections.insert(batch, counts_by_status);
         }
@@ -32,7 +32,7 @@ impl RejectionCounts {
     }
 
     /// Iterates over the batches with rejections, and their rejected events.
-    pub fn all(&self) -> impl Iterator<Item = (u64, &[RejectedEvent])> {
+    pub fn rejections_by_batch(&self) -> impl Iterator<Item = (u64, &[RejectedEvent])> {
         self.rejections.iter().map(|(batch, counts_by_status)| (*batch, counts_by_status.as_slice()))
     }
 

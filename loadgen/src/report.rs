@@ -183,7 +183,7 @@ pub struct FileRun {
 }
 
 /// Returns the rate per second, or `None` in a debug build, whose timings are meaningless.
-pub fn rate(done: u64, elapsed: std::time::Duration) -> Option<u64> {
+pub fn rate_per_second(done: u64, elapsed: std::time::Duration) -> Option<u64> {
     let nanoseconds = elapsed.as_nanos();
     if cfg!(debug_assertions) || nanoseconds == 0 {
         return None;
@@ -192,7 +192,7 @@ pub fn rate(done: u64, elapsed: std::time::Duration) -> Option<u64> {
 }
 
 /// Rounds to one decimal place, the useful precision of a per-record metric.
-pub(crate) fn rounded(value: f64) -> f64 {
+pub(crate) fn round_to_tenth(value: f64) -> f64 {
     (value * 10.0).round() / 10.0
 }
 
@@ -201,13 +201,13 @@ impl RunReport {
     ///
     /// # Errors
     /// Never fails in practice, since every field can be represented in JSON.
-    pub fn json(&self) -> Result<String, serde_json::Error> {
+    pub fn to_json(&self) -> Result<String, serde_json::Error> {
         serde_json::to_string(self)
     }
 }
 
 /// Formats a number with thousands separators: `1234567` becomes `1,234,567`.
-pub fn with_separators(number: u64) -> String {
+pub fn format_thousands(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {
@@ -251,14 +251,14 @@ pub(crate) fn rate_unit(report: &RunReport) -> &'static str {
 }
 
 /// Returns a report's metrics as human-readable name and value pairs.
-pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
+pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
     let mut lines = vec![
         (
             "parameters",
             format!(
                 "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, {} fields, seed {}",
                 describe_accounts(report),
-                with_separators(u64::from(report.batch)),
+                format_thousands(u64::from(report.batch)),
                 if report.processes > 1 {
                     format!("{} processes of ", report.processes)
                 } else {
@@ -266,7 +266,9 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
                 },
                 report.clients,
                 report.under_way,
-                report.rate.map_or(String::new(), |rate| format!(" at {} commands/s", with_separators(rate))),
+                report
+                    .rate
+                    .map_or(String::new(), |rate| format!(" at {} commands/s", format_thousands(rate))),
                 report.ids,
                 if report.filled_fields { "filled" } else { "zero" },
                 report.seed
@@ -276,14 +278,16 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     ];
     lines.extend(report.connections.map(|connections| ("connections", connections.to_string())));
     if let Some(rate) = report.per_second {
-        let done = with_separators(report.done);
+        let done = format_thousands(report.done);
         let unit = rate_unit(report);
-        lines
-            .push(("rate", format!("{} {unit}/s: {done} in {:.2} s", with_separators(rate), report.seconds)));
+        lines.push((
+            "rate",
+            format!("{} {unit}/s: {done} in {:.2} s", format_thousands(rate), report.seconds),
+        ));
     }
     if let Some(DayEnd { days, median_ms, max_ms, chunks, .. }) = report.day_end {
         let durations = format!("{days} days, median {median_ms:.0} ms, max {max_ms:.0} ms");
-        lines.push(("day-end", format!("{durations}; {} chunks", with_separators(chunks))));
+        lines.push(("day-end", format!("{durations}; {} chunks", format_thousands(chunks))));
     }
     if let Some(file) = &report.file {
         lines.extend(file_lines(file, report));
@@ -293,11 +297,11 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     }
     lines.extend(report.latency_ms.map(|latency| ("latency", format_latency(&latency))));
     if let Some(latency) = report.read_latency_ms {
-        lines.push(("reads", format!("{}: {}", with_separators(report.reads), format_latency(&latency))));
+        lines.push(("reads", format!("{}: {}", format_thousands(report.reads), format_latency(&latency))));
     }
     if let Some(ready) = report.ready_ms {
         let replayed =
-            report.replayed_entries.map(|entries| format!("{} entries replayed", with_separators(entries)));
+            report.replayed_entries.map(|entries| format!("{} entries replayed", format_thousands(entries)));
         let replayed =
             replayed.unwrap_or_else(|| "measured from the last response before the kill".to_owned());
         lines.push(("ready", format!("{ready:.0} ms from start to first response; {replayed}")));
@@ -319,7 +323,7 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
         ));
     }
     for (status, count) in &report.refused {
-        lines.push(("refused", format!("{} {status}", with_separators(*count))));
+        lines.push(("refused", format!("{} {status}", format_thousands(*count))));
     }
     lines.push(("machine", format_machine(&report.machine)));
     lines.push(("commit", format!("{} ({} build)", report.commit, report.build)));
@@ -329,12 +333,13 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
 fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)> {
     let concurrent = report.latency_ms.unwrap_or_default();
     let baseline = file.alone_ms;
-    let slowdown = crate::measure::ratio(concurrent.p99, baseline.p99);
+    let slowdown = crate::measure::ratio_or_zero(concurrent.p99, baseline.p99);
     let check_seconds = file.check_seconds;
     let scope =
         if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the ledger" };
-    let rate =
-        file.beside_per_second.map_or(String::new(), |rate| format!(" at {} items/s", with_separators(rate)));
+    let rate = file
+        .beside_per_second
+        .map_or(String::new(), |rate| format!(" at {} items/s", format_thousands(rate)));
     vec![
         (
             "file",
@@ -359,7 +364,7 @@ fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)>
 fn describe_accounts(report: &RunReport) -> String {
     if report.loans > 0 {
         let due = if report.all_due { ", all due on one day" } else { "" };
-        return format!("{} borrowers with an account and a loan each{due}", with_separators(report.loans));
+        return format!("{} borrowers with an account and a loan each{due}", format_thousands(report.loans));
     }
     let cross_shard =
         report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
@@ -367,15 +372,15 @@ fn describe_accounts(report: &RunReport) -> String {
         0 => String::new(),
         percent => format!(", {percent} % to be rejected"),
     };
-    format!("{} accounts ({}){cross_shard}{rejected}", with_separators(report.accounts), report.hot)
+    format!("{} accounts ({}){cross_shard}{rejected}", format_thousands(report.accounts), report.hot)
 }
 
 fn format_phase(phase: &Phase) -> String {
-    let rate = phase.per_second.map_or(String::new(), |rate| format!(", {}/s", with_separators(rate)));
+    let rate = phase.per_second.map_or(String::new(), |rate| format!(", {}/s", format_thousands(rate)));
     let tail = phase
         .latency_ms
         .map_or(String::new(), |latency| format!("; p50 {:.2}, p99 {:.2} ms", latency.p50, latency.p99));
-    format!("{}: {} in {:.2} s{rate}{tail}", phase.name, with_separators(phase.done), phase.seconds)
+    format!("{}: {} in {:.2} s{rate}{tail}", phase.name, format_thousands(phase.done), phase.seconds)
 }
 
 fn format_latency(latency: &Latency) -> String {
@@ -414,7 +419,7 @@ pub(crate) fn format_machine(machine: &Machine) -> String {
 impl fmt::Display for RunReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.scenario)?;
-        for (name, text) in lines(self) {
+        for (name, text) in summary_rows(self) {
             writeln!(f, "  {name:<12}{text}")?;
         }
         if self.verified {
@@ -438,7 +443,7 @@ mod tests {
     #[test]
     fn report_round_trips_through_json() {
         let report = RunReport { scenario: "transfers".to_owned(), done: 7, ..RunReport::default() };
-        let decoded: RunReport = serde_json::from_str(&report.json().unwrap()).unwrap();
+        let decoded: RunReport = serde_json::from_str(&report.to_json().unwrap()).unwrap();
         assert_eq!(decoded, report);
         assert!(report.to_string().contains("NOT VERIFIED"));
     }
@@ -446,7 +451,7 @@ mod tests {
     #[test]
     fn counts_have_thousands_separators() {
         assert_eq!(
-            (with_separators(0), with_separators(1_234_567)),
+            (format_thousands(0), format_thousands(1_234_567)),
             ("0".to_owned(), "1,234,567".to_owned())
         );
     }

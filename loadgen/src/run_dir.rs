@@ -36,12 +36,12 @@ impl RunDir {
     pub fn open(named: Option<&Path>) -> LoadResult<Self> {
         install_signal_handler();
         match named {
-            Some(path) => Self::named(path),
-            None => Self::temporary(),
+            Some(path) => Self::create_at(path),
+            None => Self::create_temporary(),
         }
     }
 
-    fn named(path: &Path) -> LoadResult<Self> {
+    fn create_at(path: &Path) -> LoadResult<Self> {
         let dir_error = |message: String| LoadError::DataDir { path: path.to_owned(), message };
         std::fs::create_dir_all(path).map_err(|error| dir_error(format!("cannot be created: {error}")))?;
         let mut entries =
@@ -59,7 +59,7 @@ impl RunDir {
         Ok(Self { path: path.to_owned(), temporary: None })
     }
 
-    fn temporary() -> LoadResult<Self> {
+    fn create_temporary() -> LoadResult<Self> {
         let candidates = [std::env::var_os("TMPDIR").map(PathBuf::from), Some(PathBuf::from("."))];
         let chosen = candidates.into_iter().flatten().find(|path| path.is_dir() && !is_in_memory(path));
         let Some(parent) = chosen else {
@@ -101,7 +101,7 @@ fn install_signal_handler() {
                 return;
             }
             // The lock is held until the exit, so that the run cannot create anything more.
-            let mut resources = crate::teardown::registry();
+            let mut resources = crate::teardown::lock_registry();
             resources.run();
             for path in TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).iter() {
                 let try_remove = |_: &usize| std::fs::remove_dir_all(path).is_ok() || !path.exists();

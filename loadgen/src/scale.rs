@@ -43,13 +43,13 @@ use std::path::Path;
 /// # Errors
 /// Returns an error if a parameter is out of range, or if a data directory, a process or the cluster fails.
 pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> LoadResult<ScaleReport> {
-    plan.check()?;
-    let mut report = ScaleReport::of(plan);
+    plan.validate()?;
+    let mut report = ScaleReport::from_plan(plan);
     for &nodes in &plan.nodes {
         progress.step("start", 1);
         let cluster = ScaleCluster::start(program, nodes, plan.data.as_deref())?;
-        report.machine = Machine::detect(cluster.directory());
-        let (run, faults) = measure(plan, &cluster, progress)?;
+        report.machine = Machine::detect(cluster.data_directory());
+        let (run, faults) = measure_cluster(plan, &cluster, progress)?;
         report.runs.push(run);
         report.faults.extend(faults.iter().map(|fault| format!("{nodes} nodes: {fault}")));
         if !faults.is_empty() {
@@ -57,22 +57,22 @@ pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> Lo
         }
     }
     report.verified = report.faults.is_empty();
-    goals::conclude(plan, &mut report);
+    goals::finalize_scale_report(plan, &mut report);
     Ok(report)
 }
 
 /// Measures one cluster and verifies it. Returns the figures and the faults.
-fn measure(
+fn measure_cluster(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<(ScaleRun, Vec<String>)> {
     let mut run = ScaleRun { nodes: cluster.size(), shards: cluster.size(), ..ScaleRun::default() };
-    let terms = cluster.terms()?;
+    let terms = cluster.raft_terms()?;
     progress.step("accounts", 1);
     let mut load = ShardLoad::open(plan, cluster)?;
     if plan.workload == ScaleWorkload::Loans {
-        loans::prepare(&mut load)?;
+        loans::prepare_loan_workload(&mut load)?;
     }
     let mut send = |workload, schedule| match workload {
         ScaleWorkload::Loans => loans::send(&mut load, schedule),
@@ -81,11 +81,11 @@ fn measure(
         }
     };
     progress.step("warm-up", 1);
-    send(plan.workload, pace::SendSchedule::of(plan.rate, plan.duration / 8, plan.p99_max))?;
+    send(plan.workload, pace::SendSchedule::at_rate(plan.rate, plan.duration / 8, plan.p99_max))?;
     if plan.method != ScaleMethod::Capped {
         progress.step("accounting", 1);
         let mut cost =
-            |workload| accounting::measure(plan, cluster, &mut |schedule| send(workload, schedule));
+            |workload| accounting::measure_node_cost(plan, cluster, &mut |schedule| send(workload, schedule));
         run.accounting = Some(cost(plan.workload)?);
         if plan.workload == ScaleWorkload::CrossShard {
             run.local_accounting = Some(cost(ScaleWorkload::Transfers)?);
@@ -93,9 +93,10 @@ fn measure(
     }
     if plan.method != ScaleMethod::Accounting {
         progress.step("capped", 1);
-        run.capped = Some(capped::measure(plan, cluster, &mut |schedule| send(plan.workload, schedule))?);
+        run.capped =
+            Some(capped::measure_capped_rate(plan, cluster, &mut |schedule| send(plan.workload, schedule))?);
     }
-    let terms_after = cluster.terms()?;
+    let terms_after = cluster.raft_terms()?;
     let elections = terms.iter().filter(|(group, term)| terms_after.get(group) != Some(term));
     let mut faults: Vec<String> =
         elections.map(|(group, _)| format!("group {group} held an election during the run")).collect();

@@ -12,10 +12,10 @@ mod saving;
 
 use crate::deployment::{Deployment, RunHost};
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{disk_bytes, ratio, to_f64};
+use crate::measure::{disk_bytes, ratio_or_zero, to_f64};
 use crate::plan::events_max;
-pub use crate::plan::{Plan, Scenario};
-use crate::report::{RunReport, rounded};
+pub use crate::plan::{BenchmarkPlan, Scenario};
+use crate::report::{RunReport, round_to_tenth};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -24,7 +24,11 @@ use std::path::Path;
 /// # Errors
 /// Returns an error if the data directory, the ledger, a process or the cluster fails. Mismatches between the
 /// ledger and the acknowledged results are listed in the report instead.
-pub fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn crate::ProgressWatch) -> LoadResult<RunReport> {
+pub fn run(
+    plan: &BenchmarkPlan,
+    host: RunHost<'_>,
+    progress: &dyn crate::ProgressWatch,
+) -> LoadResult<RunReport> {
     let is_external = host.external.is_some();
     let kills = matches!(plan.scenario, Scenario::Restart | Scenario::Failover);
     if kills && is_external {
@@ -64,9 +68,10 @@ fn finalize_report(report: &mut RunReport) {
 
 /// Stops what the run started and measures its data directory, which holds `records` transfers or loans.
 fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
-    let written = site.usage().written;
+    let written = site.resource_usage().written;
     if let Some(data_dir) = site.close() {
-        report.written_bytes_per_record = Some(rounded(ratio(to_f64(written), to_f64(records))));
+        report.written_bytes_per_record =
+            Some(round_to_tenth(ratio_or_zero(to_f64(written), to_f64(records))));
         measure_directory(report, data_dir.path(), records);
     }
 }
@@ -75,7 +80,7 @@ fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
 /// count as one part.
 fn measure_directory(report: &mut RunReport, data_dir: &Path, records: u64) {
     report.disk_bytes = disk_bytes(data_dir);
-    report.disk_bytes_per_record = rounded(ratio(to_f64(report.disk_bytes), to_f64(records)));
+    report.disk_bytes_per_record = round_to_tenth(ratio_or_zero(to_f64(report.disk_bytes), to_f64(records)));
     measure_parts(&mut report.disk_parts, data_dir);
 }
 

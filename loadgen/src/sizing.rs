@@ -4,8 +4,8 @@
 //! The number of accounts scales with payments, according to the usage profile in the prices file.
 
 use crate::capacity::Capacity;
-use crate::cost::{GIBIBYTE, Prices, SECONDS_PER_DAY, cost};
-use crate::measure::ratio;
+use crate::cost::{GIBIBYTE_BYTES, Prices, SECONDS_PER_DAY, calculate_cost};
+use crate::measure::ratio_or_zero;
 use serde::Serialize;
 
 /// The resources needed for a daily payment volume, summed over all replicas.
@@ -26,22 +26,22 @@ pub struct Sizing {
 }
 
 /// Calculates the resources needed for a daily payment volume.
-pub fn sizing(capacity: &Capacity, prices: &Prices, payments_per_day: f64) -> Sizing {
+pub fn calculate_sizing(capacity: &Capacity, prices: &Prices, payments_per_day: f64) -> Sizing {
     let mut prices = prices.clone();
-    prices.usage.accounts = ratio(payments_per_day, prices.usage.transfers_per_account_day);
+    prices.usage.accounts = ratio_or_zero(payments_per_day, prices.usage.transfers_per_account_day);
     let (usage, node) = (&prices.usage, &prices.node);
-    let nodes = cost(capacity, &prices).nodes;
+    let nodes = calculate_cost(capacity, &prices).nodes;
     let seconds = usage.cpu_per_transfer(capacity) * usage.replicas;
     let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
     let disk_gigabytes_per_day = payments_per_day * usage.replicas * usage.disk_per_transfer(capacity) / 1e9;
-    let free = node.disk_gigabytes - capacity.disk_of_node.at(usage.shards_per_node) / 1e9;
+    let free = node.disk_gigabytes - capacity.disk_of_node.cost_at_shards(usage.shards_per_node) / 1e9;
     Sizing {
         payments_per_day,
         processors: payments_per_day / SECONDS_PER_DAY * usage.peak_over_mean * seconds,
-        memory_gibibytes: memory / GIBIBYTE,
+        memory_gibibytes: memory / GIBIBYTE_BYTES,
         disk_gigabytes_per_day,
         nodes,
-        disk_days: ratio(nodes * free.max(0.0), disk_gigabytes_per_day),
+        disk_days: ratio_or_zero(nodes * free.max(0.0), disk_gigabytes_per_day),
     }
 }
 
@@ -64,7 +64,7 @@ mod tests {
             cpu_per_transfer: CostLine { base: 1e-6, ..CostLine::default() },
             memory_of_node: CostLine::default(),
             disk_of_node: CostLine::default(),
-            memory_per_account: Mean { mean: GIBIBYTE / 1e6, ..Mean::default() },
+            memory_per_account: Mean { mean: GIBIBYTE_BYTES / 1e6, ..Mean::default() },
             disk_per_transfer: Mean { mean: 100.0, ..Mean::default() },
             network_per_transfer: Mean::default(),
         };
@@ -88,7 +88,7 @@ mod tests {
                 ..Usage::default()
             },
         };
-        let sizing = sizing(&capacity, &prices, 100e6);
+        let sizing = calculate_sizing(&capacity, &prices, 100e6);
         // 100 million a day is 1,157 per second, or 10,000 at peak; each takes a microsecond on each of three
         // replicas.
         assert!((sizing.processors - 0.03).abs() < 1e-9, "{sizing:?}");

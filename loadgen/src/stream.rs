@@ -37,7 +37,7 @@ pub(crate) fn collect_rejections<'a, T: 'a>(
 
 impl CommandStream for Workload {
     fn body(&self, batch: u64) -> Body {
-        Body::Transfers(self.transfers(batch))
+        Body::Transfers(self.batch_transfers(batch))
     }
 
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {

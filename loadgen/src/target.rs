@@ -19,16 +19,16 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 
 /// The number of shared connections to a cluster, so that a command of a mebibyte does not block others.
-pub(crate) const CONNECTIONS: u32 = 4;
+pub(crate) const SHARED_CONNECTION_COUNT: u32 = 4;
 
 /// How long a cluster's replicas may take to converge on one log position, and how often they are polled.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A response that has not arrived yet.
-pub struct Pending(fen_connection::PendingReply);
+pub struct PendingTargetReply(fen_connection::PendingReply);
 
-impl Pending {
+impl PendingTargetReply {
     /// Waits for the response.
     ///
     /// # Errors
@@ -43,7 +43,7 @@ impl Pending {
     /// again afterwards.
     ///
     /// # Errors
-    /// Same as [`Pending::wait`].
+    /// Same as [`PendingTargetReply::wait`].
     pub fn wait_until(&self, deadline: Instant) -> LoadResult<Option<Reply>> {
         let reply = self.0.wait_until(deadline)?;
         Ok(if self.may_be_retried() { reply.map(exists_as_created) } else { reply })
@@ -110,15 +110,15 @@ pub trait Target: Sync {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    fn submit(&self, body: Body) -> LoadResult<Pending> {
-        Ok(Pending(self.connection().submit(body)?))
+    fn submit(&self, body: Body) -> LoadResult<PendingTargetReply> {
+        Ok(PendingTargetReply(self.connection().submit(body)?))
     }
 
     /// Like [`Target::submit`], but uses the connection of the client with this number, if it has its own.
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    fn submit_as(&self, _client: u32, body: Body) -> LoadResult<Pending> {
+    fn submit_as(&self, _client: u32, body: Body) -> LoadResult<PendingTargetReply> {
         self.submit(body)
     }
 
@@ -185,13 +185,13 @@ impl Target for Ledger {
 }
 
 /// A cluster, accessed through the client protocol.
-pub struct Cluster {
+pub struct ClusterTarget {
     /// The connections that are each reserved for one client.
     reserved: Vec<Network>,
     shared: Network,
 }
 
-impl Cluster {
+impl ClusterTarget {
     /// Connects to a cluster with clients created by `client`.
     ///
     /// # Errors
@@ -200,13 +200,13 @@ impl Cluster {
         Self::connect_clients(0, client)
     }
 
-    /// Like [`Cluster::connect`], and also gives each of `clients` clients its own connection, on which no other
+    /// Like [`ClusterTarget::connect`], and also gives each of `clients` clients its own connection, on which no other
     /// client's requests are sent or merged.
     ///
     /// # Errors
-    /// Same as [`Cluster::connect`].
+    /// Same as [`ClusterTarget::connect`].
     pub fn connect_clients(clients: u32, client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
-        let shared = Network::reach(CONNECTIONS as usize, client)?;
+        let shared = Network::reach(SHARED_CONNECTION_COUNT as usize, client)?;
         let reserved = shared.block_on(async {
             (0..clients).map(|_| Ok(Network::on(Handle::current(), client()?))).collect::<LoadResult<_>>()
         })?;
@@ -214,14 +214,14 @@ impl Cluster {
     }
 
     /// Returns the runtime of the connections.
-    pub(crate) fn runtime(&self) -> Handle {
+    pub(crate) fn runtime_handle(&self) -> Handle {
         self.block_on(async { Handle::current() })
     }
 
     /// Connects to a cluster of local processes.
     ///
     /// # Errors
-    /// Same as [`Cluster::connect`], or if the certificates cannot be read.
+    /// Same as [`ClusterTarget::connect`], or if the certificates cannot be read.
     pub fn connect_local(processes: &LocalCluster) -> LoadResult<Self> {
         Self::connect(&|| Ok(processes.client()?))
     }
@@ -232,7 +232,7 @@ impl Cluster {
     }
 
     /// Returns the next connection, round-robin.
-    pub(crate) fn client(&self) -> &Client {
+    pub(crate) fn next_client(&self) -> &Client {
         self.shared.client()
     }
 
@@ -240,10 +240,10 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns an error if the group has no leader within the timeout.
-    pub(crate) fn leader(&self, group: u32) -> LoadResult<u64> {
+    pub(crate) fn wait_for_leader(&self, group: u32) -> LoadResult<u64> {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
-            let status = self.block_on(self.client().status())?;
+            let status = self.block_on(self.next_client().status())?;
             let found = status.groups.iter().find(|found| found.group == group);
             if let Some(leader) = found.map(|found| found.leader).filter(|leader| *leader != 0) {
                 return Ok(leader);
@@ -259,8 +259,8 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns an error if the cluster does not respond or is not initialised.
-    pub(crate) fn topology(&self) -> LoadResult<(u32, u32)> {
-        let status = self.block_on(self.client().status())?;
+    pub(crate) fn shard_and_replica_counts(&self) -> LoadResult<(u32, u32)> {
+        let status = self.block_on(self.next_client().status())?;
         let shards = status.groups.iter().filter(|group| group.group > 0);
         let replicas = shards.clone().map(|group| group.voters.len()).max().unwrap_or(0);
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
@@ -277,7 +277,7 @@ impl Cluster {
     pub(crate) fn verify(&self) -> LoadResult<wire::VerifyReply> {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
-            let mut reply = self.block_on(self.client().verify(&|_loans| ()))?;
+            let mut reply = self.block_on(self.next_client().verify(&|_loans| ()))?;
             for replica in &reply.members {
                 let (shard, node) = (replica.group, replica.node);
                 let messages =
@@ -292,13 +292,13 @@ impl Cluster {
     }
 }
 
-impl Target for Cluster {
+impl Target for ClusterTarget {
     fn connection(&self) -> &dyn Connection {
         &self.shared
     }
 
-    fn submit_as(&self, client: u32, body: Body) -> LoadResult<Pending> {
-        Ok(Pending(self.reserved.get(client as usize).unwrap_or(&self.shared).submit(body)?))
+    fn submit_as(&self, client: u32, body: Body) -> LoadResult<PendingTargetReply> {
+        Ok(PendingTargetReply(self.reserved.get(client as usize).unwrap_or(&self.shared).submit(body)?))
     }
 
     /// With several shards, a cross-shard transfer is stored in parts, so the number of transfers is not

@@ -14,31 +14,32 @@ use std::time::{Duration, Instant};
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-static REGISTERED: Mutex<Teardown> = Mutex::new(Teardown { processes: Vec::new(), cgroups: Vec::new() });
+static REGISTERED: Mutex<TeardownRegistry> =
+    Mutex::new(TeardownRegistry { processes: Vec::new(), cgroups: Vec::new() });
 
 /// The resources to remove.
-pub(crate) struct Teardown {
+pub(crate) struct TeardownRegistry {
     pub(crate) processes: Vec<u32>,
     pub(crate) cgroups: Vec<PathBuf>,
 }
 
 /// Returns the registry.
-pub(crate) fn registry() -> MutexGuard<'static, Teardown> {
+pub(crate) fn lock_registry() -> MutexGuard<'static, TeardownRegistry> {
     REGISTERED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sends a signal to a child process. The error for a process that has exited is ignored.
-pub(crate) fn signal(process: u32, signal: Signal) {
+pub(crate) fn send_signal(process: u32, signal: Signal) {
     if let Some(process) = i32::try_from(process).ok().and_then(Pid::from_raw) {
         let _exited = kill_process(process, signal);
     }
 }
 
-impl Teardown {
+impl TeardownRegistry {
     /// Kills the processes, including paused ones, and removes the cgroups.
     pub(crate) fn run(&mut self) {
         for process in self.processes.drain(..) {
-            signal(process, Signal::KILL);
+            send_signal(process, Signal::KILL);
         }
         let deadline = Instant::now() + REMOVE_TIMEOUT;
         for cgroup in self.cgroups.drain(..) {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// The interval that each point of the time series covers.
-pub const SLICE: Duration = Duration::from_millis(100);
+pub const SLICE_DURATION: Duration = Duration::from_millis(100);
 
 /// One hour, the maximum recorded latency. Longer ones are clamped to it.
 const LATENCY_US_MAX: u64 = 3_600_000_000;
@@ -21,7 +21,7 @@ pub struct Slice {
 
 /// The latencies and throughput of many responses.
 #[derive(Clone, Debug)]
-pub struct Timing {
+pub struct ResponseTimings {
     histogram: Histogram<u64>,
     slices: Vec<Slice>,
 }
@@ -34,20 +34,20 @@ pub struct TimingSnapshot {
     slices: Vec<Slice>,
 }
 
-impl Default for Timing {
+impl Default for ResponseTimings {
     fn default() -> Self {
         let histogram = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3);
         Self { histogram: histogram.expect("the bounds are in range"), slices: Vec::new() }
     }
 }
 
-impl Timing {
+impl ResponseTimings {
     /// Records a response for `completed` transfers that arrived `elapsed` after the start with the given
     /// `latency`.
-    pub fn record(&mut self, elapsed: Duration, latency: Duration, completed: u64) {
+    pub fn record_response(&mut self, elapsed: Duration, latency: Duration, completed: u64) {
         let microseconds = u64::try_from(latency.as_micros()).unwrap_or(LATENCY_US_MAX);
         self.histogram.saturating_record(microseconds);
-        let slice = usize::try_from(elapsed.as_millis() / SLICE.as_millis()).unwrap_or(usize::MAX);
+        let slice = usize::try_from(elapsed.as_millis() / SLICE_DURATION.as_millis()).unwrap_or(usize::MAX);
         if self.slices.len() <= slice {
             self.slices.resize(slice + 1, Slice::default());
         }
@@ -86,26 +86,26 @@ impl Timing {
 
     /// Appends later measurements that started `after` the start of these.
     pub fn append(&mut self, later: &Self, after: Duration) {
-        let shift = usize::try_from(after.as_millis() / SLICE.as_millis()).unwrap_or(0);
+        let shift = usize::try_from(after.as_millis() / SLICE_DURATION.as_millis()).unwrap_or(0);
         let mut slices = vec![Slice::default(); shift];
         slices.extend_from_slice(&later.slices);
         self.merge(&Self { histogram: later.histogram.clone(), slices });
     }
 
     /// Returns the number of responses.
-    pub fn count(&self) -> u64 {
+    pub fn response_count(&self) -> u64 {
         self.histogram.len()
     }
 
     /// Returns the latency percentiles.
-    pub fn latency(&self) -> Latency {
-        let at_quantile = |quantile: f64| milliseconds(self.histogram.value_at_quantile(quantile));
+    pub fn latency_percentiles(&self) -> Latency {
+        let at_quantile = |quantile: f64| micros_to_millis(self.histogram.value_at_quantile(quantile));
         Latency {
             p50: at_quantile(0.5),
             p90: at_quantile(0.9),
             p99: at_quantile(0.99),
             p999: at_quantile(0.999),
-            max: milliseconds(self.histogram.max()),
+            max: micros_to_millis(self.histogram.max()),
         }
     }
 
@@ -121,7 +121,7 @@ impl Timing {
 }
 
 /// Converts microseconds to fractional milliseconds.
-pub fn milliseconds(microseconds: u64) -> f64 {
+pub fn micros_to_millis(microseconds: u64) -> f64 {
     Duration::from_micros(microseconds).as_secs_f64() * 1_000.0
 }
 
@@ -146,15 +146,15 @@ mod tests {
 
     #[test]
     fn responses_are_counted_in_their_arrival_interval() {
-        let mut one = Timing::default();
-        one.record(Duration::from_millis(50), Duration::from_millis(2), 10);
-        let mut other = Timing::default();
-        other.record(Duration::from_millis(1_950), Duration::from_millis(8), 5);
-        other.record(Duration::from_millis(60), Duration::from_millis(1), 1);
+        let mut one = ResponseTimings::default();
+        one.record_response(Duration::from_millis(50), Duration::from_millis(2), 10);
+        let mut other = ResponseTimings::default();
+        other.record_response(Duration::from_millis(1_950), Duration::from_millis(8), 5);
+        other.record_response(Duration::from_millis(60), Duration::from_millis(1), 1);
         one.merge(&other);
-        let one = Timing::from_snapshot(&one.snapshot());
-        assert_eq!((one.per_second(), one.count()), (vec![11, 5], 3));
+        let one = ResponseTimings::from_snapshot(&one.snapshot());
+        assert_eq!((one.per_second(), one.response_count()), (vec![11, 5], 3));
         assert_eq!(one.slices()[0], Slice { done: 11, latency_max: 2_000 });
-        assert!((one.latency().max - 8.0).abs() < 0.01);
+        assert!((one.latency_percentiles().max - 8.0).abs() < 0.01);
     }
 }

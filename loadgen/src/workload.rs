@@ -13,18 +13,18 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
 /// The ledger of every account: the ISO 4217 numeric code of the yuan.
-pub const YUAN: LedgerCode = LedgerCode::new(156);
+pub const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 
 /// The largest amount of a transfer, in minor units.
 pub const AMOUNT_MAX: u64 = 10_000;
 
-const CODE: Code = Code::new(1);
+const DEFAULT_CODE: Code = Code::new(1);
 
 /// A small fixed random number generator (xorshift64*), so that a workload is the same on every machine.
 #[derive(Clone, Debug)]
-pub struct Random(u64);
+pub struct WorkloadRng(u64);
 
-impl Random {
+impl WorkloadRng {
     /// Creates a generator from a seed, which must not be zero.
     pub fn new(seed: u64) -> Self {
         assert!(seed != 0, "the seed must not be zero");
@@ -50,7 +50,7 @@ impl Random {
     }
 
     /// Returns a uniformly distributed number below `bound`.
-    pub fn below(&mut self, bound: u64) -> u64 {
+    pub fn next_below(&mut self, bound: u64) -> u64 {
         u64::try_from((u128::from(self.next_u64()) * u128::from(bound)) >> 64).unwrap_or(0)
     }
 }
@@ -95,12 +95,12 @@ impl AccountDistribution {
         }
     }
 
-    fn sample(self, random: &mut Random, accounts: u64) -> u64 {
+    fn sample_account_number(self, random: &mut WorkloadRng, accounts: u64) -> u64 {
         match self {
-            Self::Uniform => random.below(accounts),
+            Self::Uniform => random.next_below(accounts),
             Self::Zipf => loop {
-                let octave = random.below(u64::from(accounts.ilog2()) + 1);
-                let rank = (1 << octave) + random.below(1 << octave);
+                let octave = random.next_below(u64::from(accounts.ilog2()) + 1);
+                let rank = (1 << octave) + random.next_below(1 << octave);
                 if rank <= accounts {
                     // Scatter the ranks so that adjacent ones are not adjacent in memory.
                     break rank.wrapping_mul(2_654_435_761) % accounts;
@@ -130,22 +130,22 @@ impl RecordFields {
 }
 
 /// Returns random values for the three user-data fields.
-fn user_data(random: &mut Random) -> (u128, u64, u32) {
+fn user_data(random: &mut WorkloadRng) -> (u128, u64, u32) {
     let wide = (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64());
     (wide, random.next_u64(), u32::try_from(random.next_u64() >> 32).unwrap_or(0))
 }
 
 /// Returns the account with random user data.
-pub(crate) fn fill_account(account: Account, random: &mut Random) -> Account {
+pub(crate) fn fill_account(account: Account, random: &mut WorkloadRng) -> Account {
     let (user_data_128, user_data_64, user_data_32) = user_data(random);
     Account { user_data_128, user_data_64, user_data_32, ..account }
 }
 
 /// Returns the transfer with random user data and a random code. Codes 9,000 to 9,999 have a meaning to the
 /// ledger and are skipped.
-pub(crate) fn fill_transfer(transfer: Transfer, random: &mut Random) -> Transfer {
+pub(crate) fn fill_transfer(transfer: Transfer, random: &mut WorkloadRng) -> Transfer {
     let (user_data_128, user_data_64, user_data_32) = user_data(random);
-    let code = u16::try_from(1 + random.below(u64::from(u16::MAX) - 1_000)).unwrap_or(1);
+    let code = u16::try_from(1 + random.next_below(u64::from(u16::MAX) - 1_000)).unwrap_or(1);
     let code = Code::new(if code < 9_000 { code } else { code + 1_000 });
     Transfer { user_data_128, user_data_64, user_data_32, code, ..transfer }
 }
@@ -194,22 +194,22 @@ pub struct GeneratedTransfer {
 
 impl GeneratedTransfer {
     /// Generates a plain transfer of 1 to [`AMOUNT_MAX`] between two different accounts.
-    pub fn generate(random: &mut Random, hot: AccountDistribution, accounts: u64) -> Self {
-        let debit = hot.sample(random, accounts);
-        let candidate = hot.sample(random, accounts);
+    pub fn generate(random: &mut WorkloadRng, hot: AccountDistribution, accounts: u64) -> Self {
+        let debit = hot.sample_account_number(random, accounts);
+        let candidate = hot.sample_account_number(random, accounts);
         let credit = if candidate == debit { (debit + 1) % accounts } else { candidate };
-        Self { debit, credit, amount: 1 + random.below(AMOUNT_MAX), kind: TransferKind::Plain }
+        Self { debit, credit, amount: 1 + random.next_below(AMOUNT_MAX), kind: TransferKind::Plain }
     }
 
     /// Builds the record. `pending` is the pending transfer that a post or void refers to.
-    pub fn transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
+    pub fn to_transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
         let plain = Transfer {
             id,
             debit_account_id: account_id(self.debit),
             credit_account_id: account_id(self.credit),
             amount: Amount::new(u128::from(self.amount)),
-            ledger: YUAN,
-            code: CODE,
+            ledger: CNY_LEDGER,
+            code: DEFAULT_CODE,
             ..Transfer::default()
         };
         match self.kind {
@@ -231,8 +231,8 @@ pub fn account_id(number: u64) -> AccountId {
 }
 
 /// Returns the account record for `number`.
-pub fn account(number: u64) -> Account {
-    Account { id: account_id(number), ledger: YUAN, code: CODE, ..Account::default() }
+pub fn build_account(number: u64) -> Account {
+    Account { id: account_id(number), ledger: CNY_LEDGER, code: DEFAULT_CODE, ..Account::default() }
 }
 
 /// Returns the zero-based shard of an account in a newly initialised cluster, where shards own equal slot ranges.
@@ -252,24 +252,24 @@ pub struct CrossShardMix {
 }
 
 impl CrossShardMix {
-    fn shard_of(self, account: u64) -> u32 {
+    fn shard_of_account(self, account: u64) -> u32 {
         initial_shard(account_id(account), self.shards)
     }
 
     /// Returns the first account from `credit` on that is on a suitable shard for this transfer.
     fn pick_credit_account(
         self,
-        random: &mut Random,
+        random: &mut WorkloadRng,
         debit: u64,
         credit: u64,
         accounts: u64,
         base: u64,
     ) -> u64 {
-        let is_cross_shard = random.below(100) < u64::from(self.percent);
-        let from = self.shard_of(base + debit);
+        let is_cross_shard = random.next_below(100) < u64::from(self.percent);
+        let from = self.shard_of_account(base + debit);
         let mut candidates = (0..accounts).map(|step| (credit + step) % accounts);
         let is_suitable = |candidate: &u64| {
-            *candidate != debit && (self.shard_of(base + *candidate) != from) == is_cross_shard
+            *candidate != debit && (self.shard_of_account(base + *candidate) != from) == is_cross_shard
         };
         // With few accounts, all of them may be on one shard.
         candidates.find(is_suitable).unwrap_or(credit)
@@ -311,10 +311,10 @@ impl Workload {
         } else {
             AccountFlags::NONE
         };
-        let plain = Account { flags, ..account(self.base + number) };
+        let plain = Account { flags, ..build_account(self.base + number) };
         match self.fields {
             RecordFields::Filled => {
-                fill_account(plain, &mut Random::for_batch(self.seed.rotate_left(32), number))
+                fill_account(plain, &mut WorkloadRng::for_batch(self.seed.rotate_left(32), number))
             }
             RecordFields::Zero => plain,
         }
@@ -343,19 +343,19 @@ impl Workload {
 
     /// Returns the generated transfers of a batch, with their ids.
     pub fn generate_batch(&self, number: u64) -> BatchTransfers {
-        let random = Random::for_batch(self.seed, number);
+        let random = WorkloadRng::for_batch(self.seed, number);
         BatchTransfers { workload: *self, number, random, position: 0, previous: None }
     }
 
     /// Returns the transfer records of a batch.
-    pub fn transfers(&self, number: u64) -> Vec<Transfer> {
-        let (mut pending, mut random) = (TransferId::ZERO, Random::for_batch(!self.seed, number));
+    pub fn batch_transfers(&self, number: u64) -> Vec<Transfer> {
+        let (mut pending, mut random) = (TransferId::ZERO, WorkloadRng::for_batch(!self.seed, number));
         self.generate_batch(number)
             .map(|(id, generated)| {
                 let GeneratedTransfer { debit, credit, .. } = generated;
                 let offset =
                     GeneratedTransfer { debit: self.base + debit, credit: self.base + credit, ..generated };
-                let transfer = offset.transfer(id, pending);
+                let transfer = offset.to_transfer(id, pending);
                 pending = id;
                 match (self.fields, generated.kind) {
                     (RecordFields::Zero, _) => transfer,
@@ -382,7 +382,7 @@ impl Workload {
 pub struct BatchTransfers {
     workload: Workload,
     number: u64,
-    random: Random,
+    random: WorkloadRng,
     position: u32,
     previous: Option<GeneratedTransfer>,
 }
@@ -411,7 +411,7 @@ impl BatchTransfers {
     fn next_transfer(&mut self) -> GeneratedTransfer {
         let workload = self.workload;
         let slot = match workload.kinds {
-            TransferMix::Plain => return self.plain(),
+            TransferMix::Plain => return self.next_plain_transfer(),
             TransferMix::TwoPhase => self.position % 20,
         };
         match (slot, self.previous) {
@@ -429,11 +429,11 @@ impl BatchTransfers {
                     GeneratedTransfer::generate(&mut self.random, workload.hot, workload.accounts);
                 GeneratedTransfer { kind: TransferKind::Pending, ..generated }
             }
-            _ => self.plain(),
+            _ => self.next_plain_transfer(),
         }
     }
 
-    fn plain(&mut self) -> GeneratedTransfer {
+    fn next_plain_transfer(&mut self) -> GeneratedTransfer {
         let Workload { hot, accounts, crossing, refused_percent: rejected_percent, base, .. } = self.workload;
         let mut generated = GeneratedTransfer::generate(&mut self.random, hot, accounts);
         if let Some(crossing) = crossing {
@@ -445,7 +445,7 @@ impl BatchTransfers {
                 base,
             );
         }
-        if rejected_percent > 0 && self.random.below(100) < u64::from(rejected_percent) {
+        if rejected_percent > 0 && self.random.next_below(100) < u64::from(rejected_percent) {
             generated.debit = accounts;
         }
         generated
@@ -472,7 +472,7 @@ mod tests {
     use super::*;
     use std::collections::HashSet;
 
-    fn workload() -> Workload {
+    fn sample_workload() -> Workload {
         Workload {
             seed: 7,
             accounts: 1_000,
@@ -489,23 +489,30 @@ mod tests {
 
     #[test]
     fn batches_are_deterministic() {
-        let random = Workload { ids: IdScheme::Random, kinds: TransferMix::TwoPhase, ..workload() };
-        for workload in [workload(), random] {
-            assert_eq!(workload.transfers(3), workload.transfers(3));
-            assert_eq!(workload.transfers(3)[0].id, workload.first_id(3));
+        let random = Workload { ids: IdScheme::Random, kinds: TransferMix::TwoPhase, ..sample_workload() };
+        for workload in [sample_workload(), random] {
+            assert_eq!(workload.batch_transfers(3), workload.batch_transfers(3));
+            assert_eq!(workload.batch_transfers(3)[0].id, workload.first_id(3));
             let ids: HashSet<u128> =
-                (0..20).flat_map(|number| workload.transfers(number)).map(|t| t.id.get()).collect();
+                (0..20).flat_map(|number| workload.batch_transfers(number)).map(|t| t.id.get()).collect();
             assert_eq!(ids.len(), 10_000, "ids are unique");
         }
     }
 
     #[test]
     fn filled_records_differ_only_in_user_data_and_code() {
-        let (filled, zero) =
-            (workload().transfers(2), Workload { fields: RecordFields::Zero, ..workload() }.transfers(2));
+        let (filled, zero) = (
+            sample_workload().batch_transfers(2),
+            Workload { fields: RecordFields::Zero, ..sample_workload() }.batch_transfers(2),
+        );
         for (filled, zero) in filled.iter().zip(&zero) {
-            let cleared =
-                Transfer { user_data_128: 0, user_data_64: 0, user_data_32: 0, code: CODE, ..*filled };
+            let cleared = Transfer {
+                user_data_128: 0,
+                user_data_64: 0,
+                user_data_32: 0,
+                code: DEFAULT_CODE,
+                ..*filled
+            };
             assert_eq!(cleared, *zero);
             assert!(filled.code.get() != 0 && !(9_000..10_000).contains(&filled.code.get()));
         }
@@ -519,7 +526,7 @@ mod tests {
     #[test]
     fn time_ids_increase_across_batches() {
         let ids: Vec<u128> = (0..5)
-            .flat_map(|number| workload().transfers(number))
+            .flat_map(|number| sample_workload().batch_transfers(number))
             .map(|transfer| transfer.id.get())
             .collect();
         assert!(ids.is_sorted());
@@ -527,10 +534,11 @@ mod tests {
 
     #[test]
     fn zipf_concentrates_load_on_few_accounts() {
-        let mut random = Random::new(1);
+        let mut random = WorkloadRng::new(1);
         let mut counts = vec![0u32; 1_024];
         for _ in 0..110_000 {
-            counts[usize::try_from(AccountDistribution::Zipf.sample(&mut random, 1_024)).unwrap()] += 1;
+            counts[usize::try_from(AccountDistribution::Zipf.sample_account_number(&mut random, 1_024))
+                .unwrap()] += 1;
         }
         counts.sort_unstable_by(|a, b| b.cmp(a));
         assert!(
@@ -546,7 +554,7 @@ mod tests {
     fn cross_shard_and_rejected_shares_match_config() {
         let crossing = CrossShardMix { shards: 4, percent: 20 };
         let workload =
-            Workload { crossing: Some(crossing), refused_percent: 10, base: 1 << 40, ..workload() };
+            Workload { crossing: Some(crossing), refused_percent: 10, base: 1 << 40, ..sample_workload() };
         let (mut cross_shard_count, mut rejected) = (0, 0);
         for (_, generated) in (0..20).flat_map(|number| workload.generate_batch(number)) {
             assert_ne!(generated.debit, generated.credit);
@@ -554,7 +562,7 @@ mod tests {
                 rejected += 1;
                 continue;
             }
-            let shard = |account: u64| crossing.shard_of(workload.base + account);
+            let shard = |account: u64| crossing.shard_of_account(workload.base + account);
             cross_shard_count += u32::from(shard(generated.debit) != shard(generated.credit));
         }
         assert!(
@@ -562,7 +570,7 @@ mod tests {
             "a fifth of the accepted transfers are cross-shard: {cross_shard_count}"
         );
         assert!((850..1_150).contains(&rejected), "a tenth are rejected: {rejected}");
-        let shards = (0..1_000).map(|number| crossing.shard_of(number)).collect::<HashSet<_>>();
+        let shards = (0..1_000).map(|number| crossing.shard_of_account(number)).collect::<HashSet<_>>();
         assert_eq!(shards.len(), 4);
     }
 }

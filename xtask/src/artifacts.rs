@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// An executable that cargo has built.
-pub(crate) struct Artifact {
+pub(crate) struct BuiltExecutable {
     /// The directory of its package.
     pub(crate) directory: PathBuf,
     pub(crate) name: String,
@@ -24,7 +24,7 @@ fn package_directory(manifest: &str) -> Option<PathBuf> {
     Path::new(manifest).parent().map(Path::to_owned)
 }
 
-impl Artifact {
+impl BuiltExecutable {
     /// Parses a line of cargo's `--message-format=json` output. Returns `None` if it describes no executable.
     pub(crate) fn parse(message: &str) -> Option<Self> {
         let program = PathBuf::from(json_string_value(message, "executable")?);
@@ -43,7 +43,7 @@ impl Artifact {
 }
 
 /// Returns the binaries and examples of each package, by package directory, from `cargo metadata` output.
-pub(crate) fn programs(metadata: &str) -> BTreeSet<(PathBuf, String)> {
+pub(crate) fn parse_binaries_and_examples(metadata: &str) -> BTreeSet<(PathBuf, String)> {
     let mut programs = BTreeSet::new();
     for package in metadata.split("{\"name\":").filter(|package| package.contains("\"targets\":[")) {
         let Some(directory) = json_string_value(package, "manifest_path").and_then(package_directory) else {

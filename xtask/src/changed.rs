@@ -14,7 +14,7 @@ const GLOBAL_FILES: &[&str] =
 
 /// A package of the workspace.
 #[derive(Default)]
-struct Package {
+struct WorkspacePackage {
     /// The path relative to the workspace.
     directory: PathBuf,
     name: String,
@@ -24,7 +24,7 @@ struct Package {
     dev_dependencies: BTreeSet<String>,
 }
 
-impl Package {
+impl WorkspacePackage {
     /// Parses a `Cargo.toml`. Returns `None` if it describes only a workspace.
     fn parse(directory: &Path, text: &str) -> Option<Self> {
         let mut package = Self { directory: directory.to_owned(), ..Self::default() };
@@ -50,7 +50,7 @@ impl Package {
 }
 
 /// Returns the directories of the packages to test when these files have changed.
-fn affected_packages<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
+fn affected_packages<'a>(packages: &'a [WorkspacePackage], files: &[&str]) -> BTreeSet<&'a Path> {
     if files.iter().any(|file| GLOBAL_FILES.contains(file)) {
         return packages.iter().map(|package| &*package.directory).collect();
     }
@@ -78,7 +78,7 @@ fn affected_packages<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'
         }
         rebuilt.extend(dependents);
     }
-    let is_affected = |package: &&Package| {
+    let is_affected = |package: &&WorkspacePackage| {
         let reads_sources = package.name == "fen-kept" && !files.is_empty();
         reads_sources || rebuilt.contains(&*package.name) || uses(&package.dev_dependencies, &rebuilt)
     };
@@ -86,8 +86,8 @@ fn affected_packages<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'
 }
 
 /// Runs git and returns its output.
-fn git(arguments: &[&str]) -> Result<String, ExitCode> {
-    let output = crate::command("git").args(arguments).output();
+fn run_git(arguments: &[&str]) -> Result<String, ExitCode> {
+    let output = crate::command_without_package_env("git").args(arguments).output();
     match output {
         Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
         Ok(output) => {
@@ -106,17 +106,17 @@ fn git(arguments: &[&str]) -> Result<String, ExitCode> {
 pub(crate) fn packages_to_test(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode> {
     let base = match base {
         Some(base) => base.to_owned(),
-        None => git(&["merge-base", "HEAD", "origin/main"])?.trim().to_owned(),
+        None => run_git(&["merge-base", "HEAD", "origin/main"])?.trim().to_owned(),
     };
-    let files =
-        git(&["diff", "--name-only", &base])? + &git(&["ls-files", "--others", "--exclude-standard"])?;
+    let files = run_git(&["diff", "--name-only", &base])?
+        + &run_git(&["ls-files", "--others", "--exclude-standard"])?;
     let files: Vec<&str> = files.lines().collect();
-    let manifests = git(&["ls-files", "*Cargo.toml"])?;
+    let manifests = run_git(&["ls-files", "*Cargo.toml"])?;
     let read = |manifest: &str| {
         let text = std::fs::read_to_string(manifest).ok()?;
-        Package::parse(Path::new(manifest).parent()?, &text)
+        WorkspacePackage::parse(Path::new(manifest).parent()?, &text)
     };
-    let packages: Vec<Package> = manifests.lines().filter_map(read).collect();
+    let packages: Vec<WorkspacePackage> = manifests.lines().filter_map(read).collect();
     let affected = affected_packages(&packages, &files);
     let names: Vec<&str> = packages
         .iter()
@@ -131,11 +131,11 @@ pub(crate) fn packages_to_test(base: Option<&str>) -> Result<BTreeSet<PathBuf>, 
 mod tests {
     use super::*;
 
-    fn affected_by(files: &[&str]) -> Vec<String> {
+    fn sample_packages_affected_by(files: &[&str]) -> Vec<String> {
         let package = |directory: &str, name: &str, rest: &str| {
-            Package::parse(Path::new(directory), &format!("[package]\nname = \"{name}\"\n{rest}"))
+            WorkspacePackage::parse(Path::new(directory), &format!("[package]\nname = \"{name}\"\n{rest}"))
         };
-        let packages: Vec<Package> = [
+        let packages: Vec<WorkspacePackage> = [
             package("ledger/core/terms", "fen-terms", "[dev-dependencies]\nfen-kept.workspace = true\n"),
             package("ledger/core/book", "fen-book", "[dependencies]\nfen-terms = { workspace = true }\n"),
             package("ledger", "fen-ledger", "[dependencies]\nfen-book.workspace = true\n"),
@@ -152,21 +152,27 @@ mod tests {
     #[test]
     fn changed_packages_and_dependents_are_tested() {
         assert_eq!(
-            affected_by(&["ledger/core/book/src/lib.rs"]),
+            sample_packages_affected_by(&["ledger/core/book/src/lib.rs"]),
             ["compat", "ledger", "ledger/core/book", "ops/fen"]
         );
-        assert_eq!(affected_by(&["ledger/storage/proof/src/lib.rs"]), ["compat", "ledger/storage/proof"]);
-        assert_eq!(affected_by(&[]), Vec::<String>::new());
+        assert_eq!(
+            sample_packages_affected_by(&["ledger/storage/proof/src/lib.rs"]),
+            ["compat", "ledger/storage/proof"]
+        );
+        assert_eq!(sample_packages_affected_by(&[]), Vec::<String>::new());
     }
 
     #[test]
     fn docs_and_compat_data_affect_the_cli_tests() {
-        assert_eq!(affected_by(&["docs/loans.md"]), ["compat", "ops/fen"]);
-        assert_eq!(affected_by(&["compat/0.2.0/ledger.txt"]), ["compat", "ledger/core/terms", "ops/fen"]);
+        assert_eq!(sample_packages_affected_by(&["docs/loans.md"]), ["compat", "ops/fen"]);
+        assert_eq!(
+            sample_packages_affected_by(&["compat/0.2.0/ledger.txt"]),
+            ["compat", "ledger/core/terms", "ops/fen"]
+        );
     }
 
     #[test]
     fn global_file_change_affects_all_packages() {
-        assert_eq!(affected_by(&["Cargo.lock"]).len(), 6);
+        assert_eq!(sample_packages_affected_by(&["Cargo.lock"]).len(), 6);
     }
 }

@@ -2,7 +2,8 @@
 //! fails.
 
 use crate::{
-    cargo, command, debug_binary, find_or_build_program, install_packages, run_program, test_command,
+    command_without_package_env, debug_binary, find_or_build_program, install_packages, run_cargo,
+    run_program, test_command,
 };
 use std::ffi::OsStr;
 use std::process::ExitCode;
@@ -24,14 +25,14 @@ const TOOLCHAINS: [(&str, &str, &str); 4] = [
     ("javac", "--version", "default-jdk-headless"),
 ];
 
-pub(crate) fn check(arguments: &[String]) -> Result<(), ExitCode> {
+pub(crate) fn check_clients(arguments: &[String]) -> Result<(), ExitCode> {
     install_toolchains()?;
     lint_go()?;
     lint_typescript()?;
     let (program, options) = find_or_build_program(arguments, &[])?;
     // The packages and features of the tests, so that their build is reused.
     let selection = test_command()?;
-    cargo(&[&["build"], &selection[1..], &["--example", RUST_DRIVER]].concat())?;
+    run_cargo(&[&["build"], &selection[1..], &["--example", RUST_DRIVER]].concat())?;
     let driver = debug_binary("examples").join(RUST_DRIVER);
     let check = ["-B", "cluster/clients/check.py", "--rust-driver"].map(OsStr::new);
     run_program(
@@ -42,8 +43,9 @@ pub(crate) fn check(arguments: &[String]) -> Result<(), ExitCode> {
 }
 
 pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
-    let runs =
-        |name, argument| command(name).arg(argument).output().is_ok_and(|output| output.status.success());
+    let runs = |name, argument| {
+        command_without_package_env(name).arg(argument).output().is_ok_and(|output| output.status.success())
+    };
     let missing = TOOLCHAINS.iter().filter(|(name, argument, _)| !runs(*name, *argument));
     let packages: Vec<&str> = missing.map(|(_, _, package)| *package).collect();
     if packages.is_empty() { Ok(()) } else { install_packages(&packages) }
@@ -51,7 +53,8 @@ pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
 
 fn lint_go() -> Result<(), ExitCode> {
     // `gofmt -l` exits with 0 even if it lists files.
-    let format = command("gofmt").args(["-l", GO_CLIENT_DIR]).output().map_err(cannot_start)?;
+    let format =
+        command_without_package_env("gofmt").args(["-l", GO_CLIENT_DIR]).output().map_err(cannot_start)?;
     if !format.status.success() || !format.stdout.is_empty() {
         eprintln!(
             "gofmt -l {GO_CLIENT_DIR}:\n{}",
@@ -59,7 +62,7 @@ fn lint_go() -> Result<(), ExitCode> {
         );
         return Err(ExitCode::FAILURE);
     }
-    run_in(GO_CLIENT_DIR, "go", &["vet", "./..."])
+    run_in_directory(GO_CLIENT_DIR, "go", &["vet", "./..."])
 }
 
 fn lint_typescript() -> Result<(), ExitCode> {
@@ -79,11 +82,15 @@ fn lint_typescript() -> Result<(), ExitCode> {
     // Biome reads its configuration from the working directory.
     let biome =
         std::path::absolute(format!("{NPM_TOOLS_DIR}/node_modules/.bin/biome")).map_err(cannot_start)?;
-    run_in(TYPESCRIPT_CLIENT_DIR, &biome.to_string_lossy(), &["lint", "--error-on-warnings"])
+    run_in_directory(TYPESCRIPT_CLIENT_DIR, &biome.to_string_lossy(), &["lint", "--error-on-warnings"])
 }
 
-fn run_in(directory: &str, program: &str, arguments: &[&str]) -> Result<(), ExitCode> {
-    let status = command(program).args(arguments).current_dir(directory).status().map_err(cannot_start)?;
+fn run_in_directory(directory: &str, program: &str, arguments: &[&str]) -> Result<(), ExitCode> {
+    let status = command_without_package_env(program)
+        .args(arguments)
+        .current_dir(directory)
+        .status()
+        .map_err(cannot_start)?;
     if status.success() { Ok(()) } else { Err(ExitCode::FAILURE) }
 }
 

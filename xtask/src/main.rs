@@ -74,7 +74,7 @@ struct CargoStep {
     variable: Option<(&'static str, &'static str)>,
 }
 
-const fn step(arguments: &'static [&'static str]) -> CargoStep {
+const fn cargo_step(arguments: &'static [&'static str]) -> CargoStep {
     CargoStep { arguments, variable: None }
 }
 
@@ -98,10 +98,19 @@ const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/s3,f
 const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEATURES];
 
 const LINT_STEPS: &[CargoStep] = &[
-    step(&["fmt", "--all", "--check"]),
-    step(&["clippy", "--locked", "--workspace", "--all-targets", CI_FEATURES, "--", "--deny", "warnings"]),
+    cargo_step(&["fmt", "--all", "--check"]),
+    cargo_step(&[
+        "clippy",
+        "--locked",
+        "--workspace",
+        "--all-targets",
+        CI_FEATURES,
+        "--",
+        "--deny",
+        "warnings",
+    ]),
     // The workspace always enables the default features, which an embedding program can turn off.
-    step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
+    cargo_step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
 ];
 
 /// The programs that have their own API docs: those whose package has no library of the same name.
@@ -118,8 +127,8 @@ const DOCUMENTED_PROGRAMS: [&str; 9] = [
 ];
 
 const AUTO_FIX_STEPS: &[CargoStep] = &[
-    step(&["clippy", "--workspace", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"]),
-    step(&["fmt", "--all"]),
+    cargo_step(&["clippy", "--workspace", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"]),
+    cargo_step(&["fmt", "--all"]),
 ];
 
 const UPDATE_GOLDEN_FILES_STEPS: &[CargoStep] = &[
@@ -131,11 +140,11 @@ const UPDATE_GOLDEN_FILES_STEPS: &[CargoStep] = &[
         arguments: &["test", "--package", "fen-script", "--test", "scripts", "golden_output_for_loans"],
         variable: Some(("FEN_BLESS", "1")),
     },
-    step(&["test", "--package", "fen-script"]),
+    cargo_step(&["test", "--package", "fen-script"]),
 ];
 
 /// Checks formatting, runs clippy on every target and builds the API docs of every package.
-fn lint() -> Result<(), ExitCode> {
+fn run_lints() -> Result<(), ExitCode> {
     install_kafka_client()?;
     run_steps(LINT_STEPS)?;
     build_api_docs()
@@ -145,7 +154,7 @@ fn lint() -> Result<(), ExitCode> {
 /// Cargo reuses it only if the features and the compiler are the same: selecting the examples enables the
 /// features of dev-dependencies, and the two variables are those that `cargo clippy` sets.
 fn build_api_docs() -> Result<(), ExitCode> {
-    let mut cargo = command(env!("CARGO"));
+    let mut cargo = command_without_package_env(env!("CARGO"));
     cargo.args(["doc", "--locked", "--workspace", "--no-deps", CI_FEATURES, "--lib", "--examples"]);
     cargo.args(DOCUMENTED_PROGRAMS.iter().flat_map(|program| ["--bin", program]));
     cargo.env("RUSTDOCFLAGS", "--deny warnings").env("RUSTDOC", rustdoc_wrapper());
@@ -162,7 +171,7 @@ fn rustdoc_wrapper() -> PathBuf {
 }
 
 /// Installs the Debian packages that the optional features and the end-to-end tests need.
-fn install() -> Result<(), ExitCode> {
+fn install_system_packages() -> Result<(), ExitCode> {
     install_kafka_client()?;
     install_browser()?;
     // The checks of the systemd units, the Helm chart, the ISO 20022 messages and the drill run these programs.
@@ -172,7 +181,7 @@ fn install() -> Result<(), ExitCode> {
         ("xmllint", "libxml2-utils"),
         ("ip", "iproute2"),
     ] {
-        if command(program).arg("--help").output().is_err() {
+        if command_without_package_env(program).arg("--help").output().is_err() {
             install_packages(&[package])?;
         }
     }
@@ -189,11 +198,11 @@ fn test_command() -> Result<&'static [&'static str], ExitCode> {
 }
 
 /// Runs all tests, or only those affected by changes.
-fn test(arguments: &[String]) -> Result<(), ExitCode> {
+fn run_tests(arguments: &[String]) -> Result<(), ExitCode> {
     let all = test_command()?;
     match arguments {
         [] => tests::run(all, None),
-        [no_run] if no_run == "--no-run" => run(tests::cargo().args(all).arg(no_run)),
+        [no_run] if no_run == "--no-run" => run(tests::low_priority_cargo_command().args(all).arg(no_run)),
         [changed, base @ ..] if changed == "--changed" && base.len() < 2 => {
             tests::run(all, Some(&changed::packages_to_test(base.first().map(String::as_str))?))
         }
@@ -207,7 +216,7 @@ fn test(arguments: &[String]) -> Result<(), ExitCode> {
 /// Creates a command without the variables that `cargo run` sets for this package. Otherwise build scripts
 /// that read them, such as ring's, would rerun on every switch between `cargo` and `cargo xtask`, and all
 /// their dependents would be rebuilt.
-fn command(program: &str) -> Command {
+fn command_without_package_env(program: &str) -> Command {
     let mut command = Command::new(program);
     let is_package_variable = |name: &OsStr| {
         let name = name.to_string_lossy();
@@ -225,7 +234,7 @@ fn run_program(
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
     variables: impl IntoIterator<Item = (&'static str, &'static str)>,
 ) -> Result<(), ExitCode> {
-    run(command(program).args(arguments).envs(variables))
+    run(command_without_package_env(program).args(arguments).envs(variables))
 }
 
 fn run(command: &mut Command) -> Result<(), ExitCode> {
@@ -242,7 +251,7 @@ fn run(command: &mut Command) -> Result<(), ExitCode> {
     }
 }
 
-fn cargo(arguments: &[&str]) -> Result<(), ExitCode> {
+fn run_cargo(arguments: &[&str]) -> Result<(), ExitCode> {
     run_program(env!("CARGO"), arguments, None)
 }
 
@@ -268,7 +277,7 @@ fn find_or_build_program<'a>(
     if let Some(specified) = specified {
         return Ok((PathBuf::from(specified), passthrough));
     }
-    cargo(&["build", "--locked", "--package", "fen"].iter().chain(build).copied().collect::<Vec<_>>())?;
+    run_cargo(&["build", "--locked", "--package", "fen"].iter().chain(build).copied().collect::<Vec<_>>())?;
     Ok((debug_binary("fen"), passthrough))
 }
 
@@ -281,30 +290,30 @@ fn run_workspace_tool(
 ) -> Result<(), ExitCode> {
     let run = ["run", "--profile", "ci", "--locked", "--package", package, "--bin", program];
     let passthrough = arguments.iter().map(String::as_str);
-    cargo(&run.iter().chain(features).copied().chain(["--"]).chain(passthrough).collect::<Vec<_>>())
+    run_cargo(&run.iter().chain(features).copied().chain(["--"]).chain(passthrough).collect::<Vec<_>>())
 }
 
-fn simulate(arguments: &[String]) -> Result<(), ExitCode> {
+fn run_simulator(arguments: &[String]) -> Result<(), ExitCode> {
     let with_mutations = arguments.iter().any(|argument| argument == "--planted");
     let features: &[&str] = if with_mutations { &["--features", "planted"] } else { &[] };
     run_workspace_tool("fen-sim", "fen-sim", features, arguments)
 }
 
 /// Builds `fen` and runs the chaos test against real processes.
-fn chaos(arguments: &[String]) -> Result<(), ExitCode> {
-    cargo(&["build", "--profile", "ci", "--locked", "--package", "fen", "--bin", "fen"])?;
+fn run_chaos_test(arguments: &[String]) -> Result<(), ExitCode> {
+    run_cargo(&["build", "--profile", "ci", "--locked", "--package", "fen", "--bin", "fen"])?;
     run_workspace_tool("fen-loadgen", "fen-chaos", &["--features", "chaos"], arguments)
 }
 
 /// Fuzzes the decoders for inputs that crash them.
-fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
+fn run_fuzzer(arguments: &[String]) -> Result<(), ExitCode> {
     const FUZZ_DIRECTORY: &str = "cluster/testing/fuzz";
-    const CORPUS: &str = "target/fuzz/corpus";
+    const CORPUS_DIRECTORY: &str = "target/fuzz/corpus";
     if !arguments.iter().any(|argument| argument == "--coverage") {
         return run_workspace_tool("fen-fuzz", "fen-fuzz", &[], arguments);
     }
     // Reuse the test build: this step only writes a few files.
-    cargo(&["run", "--locked", "--package", "fen-fuzz", "--", "--seeds", CORPUS])?;
+    run_cargo(&["run", "--locked", "--package", "fen-fuzz", "--", "--seeds", CORPUS_DIRECTORY])?;
     let seconds = arguments.iter().skip_while(|argument| *argument != "--seconds").nth(1);
     let time = format!("-max_total_time={}", seconds.map_or("600", String::as_str));
     let run = [
@@ -322,7 +331,7 @@ fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
     // build takes a third of the time, and there is no unsafe code here that would need a sanitizer.
     run_program(
         env!("CARGO"),
-        run.into_iter().chain(["decoders", CORPUS, "--", &time]),
+        run.into_iter().chain(["decoders", CORPUS_DIRECTORY, "--", &time]),
         [("RUSTC_BOOTSTRAP", "1")],
     )
 }
@@ -346,9 +355,13 @@ fn check_messages() -> Result<(), ExitCode> {
 
 /// Installs Debian's Chromium, and Chinese fonts for printed documents, if they are missing.
 fn install_browser() -> Result<(), ExitCode> {
-    let probe = command("chromium").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
+    let probe = command_without_package_env("chromium")
+        .arg("--version")
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
     let has_browser = probe.is_ok_and(|status| status.success());
-    let fonts = command("fc-list").arg(":lang=zh").output();
+    let fonts = command_without_package_env("fc-list").arg(":lang=zh").output();
     let has_fonts = fonts.is_ok_and(|fonts| !fonts.stdout.is_empty());
     let packages = [("chromium", has_browser), ("fonts-noto-cjk", has_fonts)];
     let missing: Vec<&str> =
@@ -358,7 +371,7 @@ fn install_browser() -> Result<(), ExitCode> {
 
 /// Installs the Apache Kafka client library that `fen-relay` uses, if it is missing.
 fn install_kafka_client() -> Result<(), ExitCode> {
-    let probe = command("pkg-config").args(["--exists", "rdkafka"]).status();
+    let probe = command_without_package_env("pkg-config").args(["--exists", "rdkafka"]).status();
     if probe.is_ok_and(|status| status.success()) {
         return Ok(());
     }
@@ -408,7 +421,7 @@ fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
 /// Checks that third-party tools can read the exports.
 fn check_exports() -> Result<(), ExitCode> {
     install_tools("ops/export/check/requirements.txt")?;
-    cargo(&["build", "--locked", "--package", "fen", "--package", "fen-parquet"])?;
+    run_cargo(&["build", "--locked", "--package", "fen", "--package", "fen-parquet"])?;
     let (fen, parquet) = (debug_binary("fen"), debug_binary("fen-parquet"));
     let check = ["ops/export/check/tools.py", "--fen"].map(OsStr::new);
     let tools = [fen.as_os_str(), OsStr::new("--parquet"), parquet.as_os_str()];
@@ -419,7 +432,7 @@ fn check_exports() -> Result<(), ExitCode> {
 fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
     let specified = arguments.iter().skip_while(|argument| *argument != "--program").nth(1);
     if specified.is_none() {
-        cargo(&[
+        run_cargo(&[
             "build",
             "--profile",
             "dist",
@@ -437,7 +450,7 @@ fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
     let program = specified.map_or("target/dist/fen", String::as_str);
     let smoke_test_requested = arguments.iter().any(|argument| argument == "--try");
     let run = ["run", "--locked", "--package", "fen-dist", "--", program, "target/packages"];
-    cargo(&run.into_iter().chain(smoke_test_requested.then_some("--try")).collect::<Vec<_>>())
+    run_cargo(&run.into_iter().chain(smoke_test_requested.then_some("--try")).collect::<Vec<_>>())
 }
 
 /// Records this release's compatibility guarantees. See compat/README.md.
@@ -446,7 +459,7 @@ fn record_release(arguments: &[String]) -> Result<(), ExitCode> {
         eprintln!("{USAGE}");
         return Err(ExitCode::from(2));
     };
-    cargo(&["build", "--locked", "--package", "fen", "--bin", "fen"])?;
+    run_cargo(&["build", "--locked", "--package", "fen", "--bin", "fen"])?;
     run_program("compat/make/release", [version.as_str()], None)
 }
 
@@ -461,10 +474,10 @@ fn run_mutation_tests(arguments: &[String]) -> Result<(), ExitCode> {
         arguments.iter().find(|argument| argument.starts_with("fen-")).map_or("fen-book", String::as_str);
     let all = ["mutants", "--package", package, "--output", "target"];
     if arguments.iter().any(|argument| argument == "--all") {
-        return cargo(&all);
+        return run_cargo(&all);
     }
     eprintln!("seed {seed}: partition {part} of the mutants of {package}");
-    cargo(&all.into_iter().chain(["--sharding", "round-robin", "--shard", &part]).collect::<Vec<_>>())
+    run_cargo(&all.into_iter().chain(["--sharding", "round-robin", "--shard", &part]).collect::<Vec<_>>())
 }
 
 /// Injects bugs that would cost a bank money, and reports which checks detect them.
@@ -488,22 +501,22 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let (task, rest) = arguments.split_first().map_or(("", &[][..]), |(first, rest)| (first.as_str(), rest));
     let result = match task {
-        "test" => test(rest),
-        "lint" => lint(),
+        "test" => run_tests(rest),
+        "lint" => run_lints(),
         "install" if rest == ["--libraries"] => install_kafka_client(),
-        "install" => install(),
-        "check" => lint().and_then(|()| tests::run(CARGO_TEST_ARGUMENTS, None)),
+        "install" => install_system_packages(),
+        "check" => run_lints().and_then(|()| tests::run(CARGO_TEST_ARGUMENTS, None)),
         "fix" => run_steps(AUTO_FIX_STEPS),
         "bless" => run_steps(UPDATE_GOLDEN_FILES_STEPS),
-        "proto" => cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
+        "proto" => run_cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
         "dist" => package_binary(rest),
         "keep" => record_release(rest),
         "mutants" => run_mutation_tests(rest),
         "planted" => inject_bugs(rest),
-        "sim" => simulate(rest),
-        "chaos" => chaos(rest),
-        "fuzz" => fuzz(rest),
-        "clients" => clients::check(rest),
+        "sim" => run_simulator(rest),
+        "chaos" => run_chaos_test(rest),
+        "fuzz" => run_fuzzer(rest),
+        "clients" => clients::check_clients(rest),
         "relay" => test_relay(rest),
         "browser" => test_browser(rest),
         "exports" => check_exports(),

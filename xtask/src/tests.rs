@@ -4,7 +4,7 @@
 //! As under cargo, each binary runs in its package directory with `CARGO_MANIFEST_DIR` set. Its output is
 //! printed when it exits, so outputs do not interleave. All binaries run, even after a failure.
 
-use crate::artifacts::{Artifact, programs};
+use crate::artifacts::{BuiltExecutable, parse_binaries_and_examples};
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -29,9 +29,14 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
         built?;
         scope.spawn(|| worker(SchedulingClass::Other));
         scope.spawn(|| worker(SchedulingClass::Other));
-        crate::run(cargo().args(arguments).arg("--doc").env("RUSTDOC", crate::rustdoc_wrapper()))
+        crate::run(
+            low_priority_cargo_command()
+                .args(arguments)
+                .arg("--doc")
+                .env("RUSTDOC", crate::rustdoc_wrapper()),
+        )
     });
-    let failed = queue.state().failed.clone();
+    let failed = queue.lock_state().failed.clone();
     for program in &failed {
         eprintln!("failed: {}", program.display());
     }
@@ -39,8 +44,8 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
 }
 
 /// Returns the cargo command that builds tests. It has a low priority, because tests run during the build.
-pub(crate) fn cargo() -> Command {
-    let mut cargo = crate::command("nice");
+pub(crate) fn low_priority_cargo_command() -> Command {
+    let mut cargo = crate::command_without_package_env("nice");
     cargo.arg(env!("CARGO"));
     if std::env::var_os("RUSTC_WRAPPER").is_none() {
         cargo.env("RUSTC_WRAPPER", Path::new(env!("CARGO_MANIFEST_DIR")).join("rustc-wrapper"));
@@ -73,25 +78,25 @@ struct TestQueue {
 #[derive(Default)]
 struct QueueState {
     /// Tests whose package has built every program that they may start.
-    ready: Vec<Artifact>,
+    ready: Vec<BuiltExecutable>,
     /// Whether all tests have been queued.
     is_closed: bool,
     failed: Vec<PathBuf>,
 }
 
 impl TestQueue {
-    fn state(&self) -> MutexGuard<'_, QueueState> {
+    fn lock_state(&self) -> MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, programs: impl IntoIterator<Item = Artifact>) {
-        self.state().ready.extend(programs);
+    fn enqueue_programs(&self, programs: impl IntoIterator<Item = BuiltExecutable>) {
+        self.lock_state().ready.extend(programs);
         self.changed.notify_all();
     }
 
     /// Closes the queue. If the build failed, the queued tests are discarded.
     fn close(&self, is_built: bool) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         state.is_closed = true;
         if !is_built {
             state.ready.clear();
@@ -100,8 +105,8 @@ impl TestQueue {
     }
 
     /// Waits for the next test binary of this kind.
-    fn next(&self, kind: SchedulingClass) -> Option<Artifact> {
-        let mut state = self.state();
+    fn next(&self, kind: SchedulingClass) -> Option<BuiltExecutable> {
+        let mut state = self.lock_state();
         loop {
             if let Some(index) = state
                 .ready
@@ -118,15 +123,15 @@ impl TestQueue {
     }
 
     /// Runs a test binary and records whether it failed.
-    fn run(&self, test: &Artifact, kind: SchedulingClass) {
+    fn run(&self, test: &BuiltExecutable, kind: SchedulingClass) {
         if !run_test_binary(test, kind == SchedulingClass::Other) {
-            self.state().failed.push(test.program.clone());
+            self.lock_state().failed.push(test.program.clone());
         }
     }
 }
 
 /// Returns whether a test binary belongs to one of these packages.
-fn belongs_to(test: &Artifact, packages: &BTreeSet<PathBuf>) -> bool {
+fn is_in_packages(test: &BuiltExecutable, packages: &BTreeSet<PathBuf>) -> bool {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new(""));
     packages.iter().any(|package| workspace.join(package) == test.directory)
 }
@@ -138,11 +143,16 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue
         ExitCode::from(3)
     };
     let metadata = ["metadata", "--locked", "--no-deps", "--format-version=1"];
-    let metadata = crate::command(env!("CARGO")).args(metadata).output().map_err(spawn_error)?;
-    let mut missing = programs(&String::from_utf8_lossy(&metadata.stdout));
+    let metadata =
+        crate::command_without_package_env(env!("CARGO")).args(metadata).output().map_err(spawn_error)?;
+    let mut missing = parse_binaries_and_examples(&String::from_utf8_lossy(&metadata.stdout));
     let messages = ["--no-run", "--message-format=json-render-diagnostics"];
-    let mut cargo =
-        cargo().args(arguments).args(messages).stdout(Stdio::piped()).spawn().map_err(spawn_error)?;
+    let mut cargo = low_priority_cargo_command()
+        .args(arguments)
+        .args(messages)
+        .stdout(Stdio::piped())
+        .spawn()
+        .map_err(spawn_error)?;
     let mut waiting = Vec::new();
     for line in cargo
         .stdout
@@ -151,23 +161,23 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue
         .flat_map(|stdout| BufReader::new(stdout).lines())
         .map_while(Result::ok)
     {
-        match Artifact::parse(&line) {
+        match BuiltExecutable::parse(&line) {
             Some(test) if test.is_test => {
-                waiting.extend(Some(test).filter(|test| only.is_none_or(|only| belongs_to(test, only))));
+                waiting.extend(Some(test).filter(|test| only.is_none_or(|only| is_in_packages(test, only))));
             }
-            Some(Artifact { directory, name, .. }) => _ = missing.remove(&(directory, name)),
+            Some(BuiltExecutable { directory, name, .. }) => _ = missing.remove(&(directory, name)),
             None => {}
         }
         let is_ready =
-            |test: &mut Artifact| !missing.iter().any(|(directory, _)| *directory == test.directory);
-        queue.add(waiting.extract_if(.., is_ready));
+            |test: &mut BuiltExecutable| !missing.iter().any(|(directory, _)| *directory == test.directory);
+        queue.enqueue_programs(waiting.extract_if(.., is_ready));
     }
-    queue.add(waiting);
+    queue.enqueue_programs(waiting);
     if cargo.wait().map_err(spawn_error)?.success() { Ok(()) } else { Err(ExitCode::from(101)) }
 }
 
-fn run_test_binary(test: &Artifact, is_low_priority: bool) -> bool {
-    let Artifact { directory, program, .. } = test;
+fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> bool {
+    let BuiltExecutable { directory, program, .. } = test;
     let started_at = Instant::now();
     let mut command = Command::new(if is_low_priority { Path::new("nice") } else { program });
     if is_low_priority {

@@ -5,34 +5,34 @@
 //! calculation of what the borrowers owe. Otherwise no result is reported.
 
 use crate::error::{CompareResult, Error};
-use crate::server::Server;
-use crate::transfers::{BANK, vacuum_and_checkpoint};
-use fen_loadgen::loans::{Borrowers, DUE_DAYS, day};
+use crate::server::PostgresServer;
+use crate::transfers::{BANK_SCHEMA_SQL, vacuum_and_checkpoint};
+use fen_loadgen::loans::{Borrowers, DUE_DAYS, day_from_march_offset};
 use postgres::Client;
 use std::io::Write;
 use std::time::{Duration, Instant};
 use uuid::Uuid;
 
-const LOANS: &str = include_str!("../sql/loans.sql");
+const LOANS_SQL: &str = include_str!("../sql/loans.sql");
 
 /// Number of day-ends that are timed.
 const MEASURED_DAYS: u64 = 15;
 
 /// Returns the median duration of a day-end.
-pub(crate) fn run(server: &Server, borrowers: &Borrowers) -> CompareResult<Duration> {
+pub(crate) fn run(server: &PostgresServer, borrowers: &Borrowers) -> CompareResult<Duration> {
     let mut client = server.connect()?;
-    client.batch_execute(BANK)?;
-    client.batch_execute(LOANS)?;
+    client.batch_execute(BANK_SCHEMA_SQL)?;
+    client.batch_execute(LOANS_SQL)?;
     load(&mut client, borrowers)?;
     vacuum_and_checkpoint(&mut client)?;
     let mut durations = Vec::new();
     for april_day in 0..MEASURED_DAYS {
-        let date = day(31 + april_day);
+        let date = day_from_march_offset(31 + april_day);
         let started = Instant::now();
         client.execute(&format!("select day_end('{date}')"), &[])?;
         durations.push(started.elapsed());
     }
-    check(&mut client, borrowers)?;
+    check_collected_amount(&mut client, borrowers)?;
     durations.sort_unstable();
     durations
         .get(durations.len() / 2)
@@ -42,15 +42,17 @@ pub(crate) fn run(server: &Server, borrowers: &Borrowers) -> CompareResult<Durat
 
 fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
     let write_error = |error: std::io::Error| Error::Verification(error.to_string());
-    let lent: u64 = (0..borrowers.count).map(|number| borrowers.terms(number).principal).sum();
+    let lent: u64 = (0..borrowers.count).map(|number| borrowers.first_loan_terms(number).principal).sum();
     let spent: u64 = (0..borrowers.count)
         .filter(|number| Borrowers::is_unfunded(*number))
-        .map(|number| borrowers.terms(number).principal)
+        .map(|number| borrowers.first_loan_terms(number).principal)
         .sum();
     let mut rows = client.copy_in("copy account from stdin")?;
     for number in 0..borrowers.count {
-        let (id, principal) =
-            (Uuid::from_u128(borrowers.account_id(number).get()), borrowers.terms(number).principal);
+        let (id, principal) = (
+            Uuid::from_u128(borrowers.account_id(number).get()),
+            borrowers.first_loan_terms(number).principal,
+        );
         let debits = if Borrowers::is_unfunded(number) { principal } else { 0 };
         writeln!(rows, "{id}\t156\t2\t1\t{debits}\t{principal}").map_err(write_error)?;
     }
@@ -64,12 +66,15 @@ fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
         "copy loan (id, account, outstanding, part, daily_rate, billed_through, next_due) from stdin",
     )?;
     for number in 0..borrowers.count {
-        let terms = borrowers.terms(number);
+        let terms = borrowers.first_loan_terms(number);
         let (id, account) = (
             Uuid::from_u128(borrowers.loan_id(number, 0)),
             Uuid::from_u128(borrowers.account_id(number).get()),
         );
-        let (from, due) = (day(Borrowers::day(number)), day(Borrowers::day(number) + 31));
+        let (from, due) = (
+            day_from_march_offset(Borrowers::disbursement_day(number)),
+            day_from_march_offset(Borrowers::disbursement_day(number) + 31),
+        );
         let (principal, part, rate) = (terms.principal, terms.first_instalment().principal, terms.daily_rate);
         writeln!(rows, "{id}\t{account}\t{principal}\t{part}\t{rate}\t{from}\t{due}").map_err(write_error)?;
     }
@@ -78,14 +83,15 @@ fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
 }
 
 /// Checks that the amount collected equals the amount owed.
-fn check(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
-    let due = (0..borrowers.count).filter(|number| Borrowers::day(*number) < MEASURED_DAYS.min(DUE_DAYS));
+fn check_collected_amount(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
+    let due = (0..borrowers.count)
+        .filter(|number| Borrowers::disbursement_day(*number) < MEASURED_DAYS.min(DUE_DAYS));
     let (mut owed, mut expected_overdue) = (0, 0);
     for number in due {
         if Borrowers::is_unfunded(number) {
             expected_overdue += 1;
         } else {
-            owed += borrowers.terms(number).first_instalment().total();
+            owed += borrowers.first_loan_terms(number).first_instalment().total();
         }
     }
     let row = client.query_one(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// The disk is idle when the machine writes less than this in one polling interval.
 const IDLE_KIB: u64 = 1 << 10;
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const DISK_IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of polls after which a run starts even if the disk is never idle.
 const POLLS_MAX: u32 = 30;
 
@@ -20,7 +20,7 @@ pub(crate) fn wait_until_idle() {
     rustix::fs::sync();
     for _poll in 0..POLLS_MAX {
         let before = written_kib();
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(DISK_IDLE_POLL_INTERVAL);
         if before.zip(written_kib()).is_none_or(|(before, now)| now - before < IDLE_KIB) {
             return;
         }

@@ -21,10 +21,10 @@ use fen_loadgen::NoProgress;
 use fen_loadgen::deployment::RunHost;
 use fen_loadgen::loans::Borrowers;
 use fen_loadgen::run_dir::RunDir;
-use fen_loadgen::scenario::{self, Plan, Scenario};
+use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
 use fen_loadgen::workload::RecordFields;
 use serde::Serialize;
-use server::{SETTINGS, Server};
+use server::{POSTGRES_SETTINGS, PostgresServer};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -113,7 +113,7 @@ struct Spread {
 }
 
 impl Spread {
-    fn of(mut samples: Vec<f64>) -> Self {
+    fn from_samples(mut samples: Vec<f64>) -> Self {
         samples.sort_by(f64::total_cmp);
         let sample_at = |index: usize| samples.get(index).copied().unwrap_or(f64::NAN);
         Self {
@@ -143,7 +143,7 @@ fn main() -> ExitCode {
         );
         return ExitCode::SUCCESS;
     };
-    exit_code(compare(&arguments, &programs))
+    exit_code(run_comparisons(&arguments, &programs))
 }
 
 fn exit_code(result: CompareResult<()>) -> ExitCode {
@@ -167,7 +167,7 @@ fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareRes
     let fen = fen.map_err(|error| {
         Error::Server(format!("fen: {error}; build it (cargo build --release -p fen) or name it with --fen"))
     })?;
-    tigerbeetle::compare(&tigerbeetle::CompareOptions {
+    tigerbeetle::compare_workloads(&tigerbeetle::CompareOptions {
         program: &program,
         fen: &fen,
         rows: &arguments.rows,
@@ -179,7 +179,7 @@ fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareRes
     })
 }
 
-fn compare(arguments: &Arguments, programs: &Path) -> CompareResult<()> {
+fn run_comparisons(arguments: &Arguments, programs: &Path) -> CompareResult<()> {
     let is_selected = |benchmark| arguments.only.is_none_or(|only| only == benchmark);
     let mut results = Vec::new();
     let mut version = String::new();
@@ -192,11 +192,11 @@ fn compare(arguments: &Arguments, programs: &Path) -> CompareResult<()> {
             eprintln!("{}: round {round} of {}", benchmark.name(), arguments.rounds);
             fen.push(benchmark.measure_fen(arguments)?);
             let dir = RunDir::open(None)?;
-            let server = Server::start(programs, dir.path())?;
+            let server = PostgresServer::start(programs, dir.path())?;
             version.clone_from(&server.version);
             postgresql.push(benchmark.measure_postgresql(arguments, &server)?);
         }
-        results.push(benchmark.comparison(Spread::of(fen), Spread::of(postgresql)));
+        results.push(benchmark.build_comparison(Spread::from_samples(fen), Spread::from_samples(postgresql)));
     }
     print_results(arguments, &version, &results);
     Ok(())
@@ -211,22 +211,28 @@ impl Benchmark {
         }
     }
 
-    fn plan(self, arguments: &Arguments) -> Plan {
+    fn load_plan(self, arguments: &Arguments) -> BenchmarkPlan {
         let (scenario, transfers) = match self {
             Self::Transfers => (Scenario::Transfers, arguments.transfers),
             Self::Singles => (Scenario::Singles, arguments.singles),
             Self::DayEnd => (Scenario::DayEnd, 0),
         };
-        let defaults = Plan::of(scenario);
+        let defaults = BenchmarkPlan::for_scenario(scenario);
         let loans = if self == Self::DayEnd { arguments.loans } else { defaults.loans };
         // The SQL tables have no user data, so Fen's records have none either.
-        Plan { transfers, loans, accounts: arguments.accounts, fields: RecordFields::Zero, ..defaults }
+        BenchmarkPlan {
+            transfers,
+            loans,
+            accounts: arguments.accounts,
+            fields: RecordFields::Zero,
+            ..defaults
+        }
     }
 
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
         // A single replica runs in this process, so no other program is started.
         let host = RunHost { program: Path::new("fen"), external: None };
-        let report = scenario::run(&self.plan(arguments), host, &NoProgress)?;
+        let report = scenario::run(&self.load_plan(arguments), host, &NoProgress)?;
         if !report.verified {
             return Err(Error::Verification(format!(
                 "Fen's ledger failed verification: {}",
@@ -238,8 +244,8 @@ impl Benchmark {
         Ok(report.day_end.map_or(per_second, |day| day.median_ms))
     }
 
-    fn measure_postgresql(self, arguments: &Arguments, server: &Server) -> CompareResult<f64> {
-        let plan = self.plan(arguments);
+    fn measure_postgresql(self, arguments: &Arguments, server: &PostgresServer) -> CompareResult<f64> {
+        let plan = self.load_plan(arguments);
         match self {
             Self::Transfers | Self::Singles => {
                 let workload = plan.workload();
@@ -247,14 +253,18 @@ impl Benchmark {
                 transfers::run(server, &workload, batches, plan.clients)
             }
             Self::DayEnd => {
-                let borrowers =
-                    Borrowers { seed: plan.seed, base: plan.base(), count: plan.loans, auto_debit: true };
+                let borrowers = Borrowers {
+                    seed: plan.seed,
+                    base: plan.account_number_offset(),
+                    count: plan.loans,
+                    auto_debit: true,
+                };
                 Ok(day_end::run(server, &borrowers)?.as_secs_f64() * 1_000.0)
             }
         }
     }
 
-    fn comparison(self, fen: Spread, postgresql: Spread) -> Comparison {
+    fn build_comparison(self, fen: Spread, postgresql: Spread) -> Comparison {
         let (unit, ratio) = match self {
             Self::Transfers | Self::Singles => ("transfers/s", fen.median / postgresql.median),
             Self::DayEnd => ("ms a day", postgresql.median / fen.median),
@@ -264,7 +274,8 @@ impl Benchmark {
 }
 
 fn print_results(arguments: &Arguments, version: &str, results: &[Comparison]) {
-    let settings: Vec<String> = SETTINGS.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let settings: Vec<String> =
+        POSTGRES_SETTINGS.iter().map(|(name, value)| format!("{name}={value}")).collect();
     if arguments.json {
         let document = serde_json::json!({
             "commit": fen_loadgen::commit(),

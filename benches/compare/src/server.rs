@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// The server's settings, which are printed with every result.
-pub(crate) const SETTINGS: &[(&str, &str)] = &[
+pub(crate) const POSTGRES_SETTINGS: &[(&str, &str)] = &[
     ("listen_addresses", ""),
     ("fsync", "on"),
     ("synchronous_commit", "on"),
@@ -56,7 +56,7 @@ pub(crate) fn bin_dir() -> Option<PathBuf> {
 
 /// A running server.
 #[derive(Debug)]
-pub(crate) struct Server {
+pub(crate) struct PostgresServer {
     process: Child,
     socket: TempDir,
     user: String,
@@ -66,16 +66,16 @@ pub(crate) struct Server {
 
 /// A system user.
 #[derive(Clone, Debug)]
-struct User {
+struct SystemUser {
     name: String,
     ids: Option<(u32, u32)>,
 }
 
 /// Returns the user that the server runs as: the current user, unless that is root.
-fn user() -> CompareResult<User> {
+fn server_user() -> CompareResult<SystemUser> {
     if !rustix::process::geteuid().is_root() {
         let name = std::env::var("USER").unwrap_or_else(|_| "bank".to_owned());
-        return Ok(User { name, ids: None });
+        return Ok(SystemUser { name, ids: None });
     }
     let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     let postgres_ids = passwd.lines().find_map(|line| {
@@ -89,11 +89,11 @@ fn user() -> CompareResult<User> {
                 .to_owned(),
         )
     })?;
-    Ok(User { name: "postgres".to_owned(), ids: Some(ids) })
+    Ok(SystemUser { name: "postgres".to_owned(), ids: Some(ids) })
 }
 
-impl User {
-    fn command(&self, program: &Path) -> Command {
+impl SystemUser {
+    fn build_command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         if let Some((user, group)) = self.ids {
@@ -112,13 +112,13 @@ impl User {
     }
 }
 
-impl Server {
+impl PostgresServer {
     /// Initialises a database in the given directory, which must be empty, and starts the server.
     ///
     /// # Errors
     /// Returns the server's own error message if it fails to start.
     pub(crate) fn start(bin_dir: &Path, data_dir: &Path) -> CompareResult<Self> {
-        let user = user()?;
+        let user = server_user()?;
         user.take_ownership(data_dir)?;
         // A socket path is limited to 107 bytes.
         let socket = tempfile::Builder::new()
@@ -127,7 +127,7 @@ impl Server {
             .map_err(|error| Error::Server(format!("cannot create the socket directory: {error}")))?;
         user.take_ownership(socket.path())?;
         let initdb_output = user
-            .command(&bin_dir.join("initdb"))
+            .build_command(&bin_dir.join("initdb"))
             .current_dir(data_dir)
             .arg("--pgdata")
             .arg(data_dir)
@@ -138,10 +138,10 @@ impl Server {
             let stderr = String::from_utf8_lossy(&initdb_output.stderr);
             return Err(Error::Server(format!("initdb: {}", stderr.trim())));
         }
-        let mut command = user.command(&bin_dir.join("postgres"));
+        let mut command = user.build_command(&bin_dir.join("postgres"));
         command.current_dir(data_dir).arg("-D").arg(data_dir).stderr(Stdio::null());
         command.arg("-c").arg(format!("unix_socket_directories={}", socket.path().display()));
-        for (name, value) in SETTINGS {
+        for (name, value) in POSTGRES_SETTINGS {
             command.arg("-c").arg(format!("{name}={value}"));
         }
         let process = command.spawn().map_err(|error| Error::Server(format!("postgres: {error}")))?;
@@ -177,7 +177,7 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for PostgresServer {
     fn drop(&mut self) {
         // "Fast shutdown": sessions are terminated and committed data is preserved.
         if let Ok(id) = i32::try_from(self.process.id())

@@ -13,7 +13,7 @@ use crate::disk;
 use crate::error::{CompareResult, Error};
 use comfy_table::{CellAlignment, Table, presets};
 use fen_loadgen::machine::Machine;
-use fen_loadgen::measure::{Usage, to_f64, wait_for_background_work};
+use fen_loadgen::measure::{ProcessUsage, to_f64, wait_for_background_work};
 use fen_loadgen::report::RunReport;
 use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::workload::IdScheme;
@@ -24,7 +24,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Number of replicas in the replicated workloads.
-const REPLICAS: u16 = 3;
+const REPLICA_COUNT: u16 = 3;
 
 /// The memory that a TigerBeetle replica needs in addition to its grid cache, in MiB.
 const REPLICA_MIB: u64 = 3_072;
@@ -50,43 +50,48 @@ struct BenchWorkload {
     target_ratio: f64,
 }
 
-const BATCH: u32 = 8_189;
+const TRANSFERS_PER_BATCH: u32 = 8_189;
 
 const WORKLOADS: [BenchWorkload; 5] = [
     BenchWorkload {
         name: "3 replicas, 2 clients",
-        replicas: REPLICAS,
+        replicas: REPLICA_COUNT,
         clients: 2,
         target_ratio: 8.0,
-        ..BASELINE
+        ..BASELINE_WORKLOAD
     },
-    BASELINE,
-    BenchWorkload { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..BASELINE },
-    BenchWorkload { name: "1 replica, random ids", ids: IdScheme::Random, target_ratio: 12.0, ..BASELINE },
+    BASELINE_WORKLOAD,
+    BenchWorkload { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..BASELINE_WORKLOAD },
+    BenchWorkload {
+        name: "1 replica, random ids",
+        ids: IdScheme::Random,
+        target_ratio: 12.0,
+        ..BASELINE_WORKLOAD
+    },
     BenchWorkload {
         name: "3 replicas, single transfers of 32 clients",
-        replicas: REPLICAS,
+        replicas: REPLICA_COUNT,
         transfers_per_mille: 20,
         batch: 1,
         clients: 32,
         target_ratio: 20.0,
-        ..BASELINE
+        ..BASELINE_WORKLOAD
     },
 ];
 
-const BASELINE: BenchWorkload = BenchWorkload {
+const BASELINE_WORKLOAD: BenchWorkload = BenchWorkload {
     name: "1 replica, 10,000 accounts",
     replicas: 1,
     accounts: 10_000,
     transfers_per_mille: 1_000,
-    batch: BATCH,
+    batch: TRANSFERS_PER_BATCH,
     clients: 4,
     ids: IdScheme::Time,
     target_ratio: 8.0,
 };
 
 /// The measurements of one run on one side.
-struct Measurement {
+struct RunMeasurement {
     per_second: f64,
     p99_ms: f64,
     /// The CPU time of all servers per transfer, in microseconds.
@@ -127,14 +132,14 @@ pub(crate) struct CompareOptions<'a> {
 }
 
 /// Runs all workloads, alternating between the sides, and prints the results.
-pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
-    let version = stdout_of(Command::new(options.program).arg("version"))?;
+pub(crate) fn compare_workloads(options: &CompareOptions<'_>) -> CompareResult<()> {
+    let version = run_and_capture_stdout(Command::new(options.program).arg("version"))?;
     let mut results = Vec::new();
     let selected =
         (1..).zip(WORKLOADS).filter(|(row, _)| options.rows.is_empty() || options.rows.contains(row));
     for (_, work) in selected {
         let (mut fen, mut tigerbeetle_runs) = (Vec::new(), Vec::new());
-        let mut transfers = work.transfers(options);
+        let mut transfers = work.transfer_count(options);
         for round in 1..=options.rounds {
             eprintln!("{}: round {round} of {}", work.name, options.rounds);
             disk::wait_until_idle();
@@ -145,19 +150,21 @@ pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
             .iter()
             .zip(&tigerbeetle_runs)
             .map(|(fen, tigerbeetle_runs)| fen.per_second / tigerbeetle_runs.per_second);
-        let rates = |measurements: &[Measurement]| {
-            Spread::of(measurements.iter().map(|run| run.per_second).collect())
+        let rates = |measurements: &[RunMeasurement]| {
+            Spread::from_samples(measurements.iter().map(|run| run.per_second).collect())
         };
-        let p99_latencies =
-            |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.p99_ms).collect());
-        let cpu_times =
-            |measurements: &[Measurement]| Spread::of(measurements.iter().map(|run| run.cpu_us).collect());
+        let p99_latencies = |measurements: &[RunMeasurement]| {
+            Spread::from_samples(measurements.iter().map(|run| run.p99_ms).collect())
+        };
+        let cpu_times = |measurements: &[RunMeasurement]| {
+            Spread::from_samples(measurements.iter().map(|run| run.cpu_us).collect())
+        };
         results.push(TigerBeetleComparison {
             fen_cpu_us: cpu_times(&fen),
             tigerbeetle_cpu_us: cpu_times(&tigerbeetle_runs),
             tigerbeetle_cache_grid_mib: work.cache_grid_mib(options),
             work: work.name,
-            ratio: Spread::of(ratios.collect()),
+            ratio: Spread::from_samples(ratios.collect()),
             fen: rates(&fen),
             fen_p99_ms: p99_latencies(&fen),
             tigerbeetle: rates(&tigerbeetle_runs),
@@ -222,11 +229,11 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
 }
 
 impl BenchWorkload {
-    fn transfers(&self, options: &CompareOptions<'_>) -> u64 {
+    fn transfer_count(&self, options: &CompareOptions<'_>) -> u64 {
         (options.transfers * self.transfers_per_mille / 1_000).max(u64::from(self.clients))
     }
 
-    fn measure_fen(&self, options: &CompareOptions<'_>) -> CompareResult<Measurement> {
+    fn measure_fen(&self, options: &CompareOptions<'_>) -> CompareResult<RunMeasurement> {
         let mut command = Command::new(options.fen);
         command.args(["bench", "transfers", "--server", "--in-flight=1", "--json"]);
         command.arg(format!("--replicas={}", self.replicas));
@@ -251,7 +258,7 @@ impl BenchWorkload {
                 report.faults.join("; ")
             )));
         }
-        Ok(Measurement {
+        Ok(RunMeasurement {
             per_second: to_f64(report.done) / report.seconds,
             p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99),
             cpu_us: (report.cpu_seconds - report.cpu_client_seconds) * 1e6 / to_f64(report.done),
@@ -271,7 +278,7 @@ impl BenchWorkload {
         &self,
         options: &CompareOptions<'_>,
         transfers: &mut u64,
-    ) -> CompareResult<Measurement> {
+    ) -> CompareResult<RunMeasurement> {
         for _attempt in 0..ATTEMPTS_MAX {
             disk::wait_until_idle();
             let (measurement, duration) = self.run_tigerbeetle(options, *transfers)?;
@@ -292,10 +299,14 @@ impl BenchWorkload {
         &self,
         options: &CompareOptions<'_>,
         transfers: u64,
-    ) -> CompareResult<(Measurement, Duration)> {
+    ) -> CompareResult<(RunMeasurement, Duration)> {
         let dir = RunDir::open(None)?;
-        let cluster =
-            Cluster::start(options.program, dir.path(), self.replicas, self.cache_grid_mib(options))?;
+        let cluster = TigerBeetleCluster::start(
+            options.program,
+            dir.path(),
+            self.replicas,
+            self.cache_grid_mib(options),
+        )?;
         let mut command = Command::new(options.program);
         command.current_dir(dir.path()).args(["benchmark", "--query-count=0"]);
         command.arg(format!("--account-count={}", self.accounts));
@@ -307,9 +318,9 @@ impl BenchWorkload {
         let processes: Vec<u32> = cluster.replicas.iter().map(Child::id).collect();
         let mut samples = Vec::new();
         let output = std::thread::scope(|scope| {
-            let benchmark = scope.spawn(|| stdout_of(&mut command));
+            let benchmark = scope.spawn(|| run_and_capture_stdout(&mut command));
             while !benchmark.is_finished() {
-                samples.push((Instant::now(), Usage::of_all(&processes).cpu));
+                samples.push((Instant::now(), ProcessUsage::read_for_processes(&processes).cpu));
                 std::thread::sleep(SAMPLE_INTERVAL);
             }
             benchmark.join().map_err(|_| Error::Server("the benchmark's thread panicked".to_owned()))?
@@ -321,19 +332,21 @@ impl BenchWorkload {
         // The transfers are the benchmark's last phase. As for Fen, start-up and account creation are not counted.
         let before =
             samples.iter().find(|(at, _)| ended - *at <= duration).map_or(Duration::ZERO, |(_, cpu)| *cpu);
-        let (_, settled) = wait_for_background_work(u32::from(self.replicas), || Usage::of_all(&processes));
+        let (_, settled) = wait_for_background_work(u32::from(self.replicas), || {
+            ProcessUsage::read_for_processes(&processes)
+        });
         let cpu_us = settled.cpu.saturating_sub(before).as_secs_f64() * 1e6 / to_f64(transfers);
-        Ok((Measurement { per_second, p99_ms, cpu_us }, duration))
+        Ok((RunMeasurement { per_second, p99_ms, cpu_us }, duration))
     }
 }
 
 /// A TigerBeetle cluster, stopped on drop.
-struct Cluster {
+struct TigerBeetleCluster {
     addresses: String,
     replicas: Vec<Child>,
 }
 
-impl Cluster {
+impl TigerBeetleCluster {
     fn start(program: &Path, dir: &Path, replicas: u16, cache_grid_mib: u64) -> CompareResult<Self> {
         let start_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
         // Bind all ports at once so that they differ, then release them before the replicas start.
@@ -352,7 +365,7 @@ impl Cluster {
                 format!("--replica-count={replicas}"),
                 file.clone(),
             ]);
-            stdout_of(Command::new(program).current_dir(dir).args(format))?;
+            run_and_capture_stdout(Command::new(program).current_dir(dir).args(format))?;
             let started = Command::new(program)
                 .current_dir(dir)
                 .arg("start")
@@ -369,7 +382,7 @@ impl Cluster {
     }
 }
 
-impl Drop for Cluster {
+impl Drop for TigerBeetleCluster {
     fn drop(&mut self) {
         for replica in &mut self.replicas {
             // Ignore errors: a replica that has already exited is stopped too.
@@ -380,7 +393,7 @@ impl Drop for Cluster {
 }
 
 /// Runs a command and returns its standard output if it succeeds.
-fn stdout_of(command: &mut Command) -> CompareResult<String> {
+fn run_and_capture_stdout(command: &mut Command) -> CompareResult<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command.stdin(Stdio::null()).output();
     let output = output.map_err(|error| Error::Server(format!("{name}: {error}")))?;

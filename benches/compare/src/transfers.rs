@@ -4,7 +4,7 @@
 //! database holds as many transfers as were acknowledged, and debits equal credits.
 
 use crate::error::{CompareResult, Error};
-use crate::server::Server;
+use crate::server::PostgresServer;
 use fen_loadgen::workload::Workload;
 use postgres::Client;
 use std::io::Write;
@@ -13,12 +13,17 @@ use std::time::Instant;
 use uuid::Uuid;
 
 /// The tables and functions for accounts and transfers.
-pub(crate) const BANK: &str = include_str!("../sql/bank.sql");
+pub(crate) const BANK_SCHEMA_SQL: &str = include_str!("../sql/bank.sql");
 
 /// Returns the transfers per second, after verifying that the database holds all of them.
-pub(crate) fn run(server: &Server, workload: &Workload, batches: u64, clients: u32) -> CompareResult<f64> {
+pub(crate) fn run(
+    server: &PostgresServer,
+    workload: &Workload,
+    batches: u64,
+    clients: u32,
+) -> CompareResult<f64> {
     let mut client = server.connect()?;
-    client.batch_execute(BANK)?;
+    client.batch_execute(BANK_SCHEMA_SQL)?;
     open(&mut client, workload)?;
     vacuum_and_checkpoint(&mut client)?;
     let next = AtomicU64::new(0);
@@ -37,7 +42,7 @@ pub(crate) fn run(server: &Server, workload: &Workload, batches: u64, clients: u
             .sum::<CompareResult<u64>>()
     })?;
     let elapsed = started.elapsed();
-    check(&mut client, done)?;
+    check_stored_transfers(&mut client, done)?;
     #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
     let done = done as f64;
     Ok(done / elapsed.as_secs_f64())
@@ -76,7 +81,7 @@ fn send(mut client: Client, workload: &Workload, next: &AtomicU64, batches: u64)
         }
         let (mut ids, mut debits, mut credits, mut amounts) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        for transfer in workload.transfers(batch) {
+        for transfer in workload.batch_transfers(batch) {
             ids.push(Uuid::from_u128(transfer.id.get()));
             debits.push(Uuid::from_u128(transfer.debit_account_id.get()));
             credits.push(Uuid::from_u128(transfer.credit_account_id.get()));
@@ -96,7 +101,7 @@ fn send(mut client: Client, workload: &Workload, next: &AtomicU64, batches: u64)
 }
 
 /// Checks that the database holds all acknowledged transfers.
-pub(crate) fn check(client: &mut Client, transfers: u64) -> CompareResult<()> {
+pub(crate) fn check_stored_transfers(client: &mut Client, transfers: u64) -> CompareResult<()> {
     let row = client.query_one(
         "select (select count(*) from transfer), sum(debits)::text, sum(credits)::text from account",
         &[],

@@ -8,7 +8,7 @@
 //! There is deliberately no pass or fail: results on a shared machine vary by tens of per cent from one hour
 //! to the next.
 
-use fen_loadgen::charts::short;
+use fen_loadgen::charts::format_axis_label;
 use fen_loadgen::machine::Machine;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -45,47 +45,47 @@ struct Name {
     full_id: String,
 }
 
-fn json<T: for<'a> Deserialize<'a>>(path: &Path) -> Result<T, String> {
+fn read_json_file<T: for<'a> Deserialize<'a>>(path: &Path) -> Result<T, String> {
     let text = fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
     serde_json::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// Adds the newest estimate of every benchmark in a criterion directory and its subdirectories.
-fn collect(dir: &Path, into: &mut BTreeMap<String, f64>) -> Result<(), String> {
+fn collect_estimates(dir: &Path, into: &mut BTreeMap<String, f64>) -> Result<(), String> {
     let newest = dir.join("new");
     if newest.join("estimates.json").is_file() {
-        let Name { full_id } = json(&newest.join("benchmark.json"))?;
-        let Estimates { median } = json(&newest.join("estimates.json"))?;
+        let Name { full_id } = read_json_file(&newest.join("benchmark.json"))?;
+        let Estimates { median } = read_json_file(&newest.join("estimates.json"))?;
         into.insert(full_id, (median.point_estimate * 10.0).round() / 10.0);
         return Ok(());
     }
     let entries = fs::read_dir(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
     for entry in entries.flatten().filter(|entry| entry.path().is_dir()) {
-        collect(&entry.path(), into)?;
+        collect_estimates(&entry.path(), into)?;
     }
     Ok(())
 }
 
-fn measured() -> Result<Baselines, String> {
+fn load_latest_measurements() -> Result<Baselines, String> {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     let dir = target.join("criterion");
     let mut median_ns = BTreeMap::new();
-    collect(&dir, &mut median_ns)
+    collect_estimates(&dir, &mut median_ns)
         .map_err(|error| format!("no benchmark has been run yet: {error}\n{USAGE}"))?;
     let machine = Machine::detect(Path::new("."));
     Ok(Baselines { commit: fen_loadgen::commit().to_owned(), machine, median_ns })
 }
 
 fn save(file: &Path) -> Result<(), String> {
-    let measured = measured()?;
+    let measured = load_latest_measurements()?;
     let text = serde_json::to_string_pretty(&measured).map_err(|error| error.to_string())?;
     fs::write(file, text + "\n").map_err(|error| format!("{}: {error}", file.display()))?;
     println!("{} baselines saved in {}", measured.median_ns.len(), file.display());
     Ok(())
 }
 
-fn compare(file: &Path) -> Result<(), String> {
-    let (baseline, now): (Baselines, Baselines) = (json(file)?, measured()?);
+fn compare_with_baselines(file: &Path) -> Result<(), String> {
+    let (baseline, now): (Baselines, Baselines) = (read_json_file(file)?, load_latest_measurements()?);
     let describe = |run: &Baselines| {
         format!("commit {} on {}, {} CPUs", run.commit, run.machine.processor, run.machine.processors)
     };
@@ -94,9 +94,14 @@ fn compare(file: &Path) -> Result<(), String> {
     for (name, ns) in &now.median_ns {
         match baseline.median_ns.get(name) {
             Some(before) => {
-                println!("{name:<52}{:>12}{:>12}{:>8.2}", short(*before), short(*ns), ns / before);
+                println!(
+                    "{name:<52}{:>12}{:>12}{:>8.2}",
+                    format_axis_label(*before),
+                    format_axis_label(*ns),
+                    ns / before
+                );
             }
-            None => println!("{name:<52}{:>12}{:>12}{:>8}", "-", short(*ns), "new"),
+            None => println!("{name:<52}{:>12}{:>12}{:>8}", "-", format_axis_label(*ns), "new"),
         }
     }
     for name in baseline.median_ns.keys().filter(|name| !now.median_ns.contains_key(*name)) {
@@ -110,7 +115,7 @@ fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let result = match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["keep"] => save(file),
-        ["compare"] => compare(file),
+        ["compare"] => compare_with_baselines(file),
         ["--help" | "-h"] => {
             println!("{USAGE}");
             return ExitCode::SUCCESS;

@@ -103,7 +103,7 @@ impl From<AccessState> for AccessControl {
             .map(|(number, principal)| (principal.clone(), EffectivePermissions::new(number)))
             .collect();
         for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
-            powers.entry_mut(&grant.principal).add(grant.role, &grant.scope);
+            powers.entry_mut(&grant.principal).add_role(grant.role, &grant.scope);
         }
         Self { kept: state, powers }
     }
@@ -211,7 +211,7 @@ impl AccessControl {
             AccessChange::Reason { id, by, reason } => self.kept.proposals.set_reason(id, &by, reason)?,
             AccessChange::Release { id, .. } if self.kept.proposals.is_done(id) => {}
             AccessChange::Release { id, hash, by, at } => {
-                let proposal = self.kept.proposals.decidable(id, at)?;
+                let proposal = self.kept.proposals.find_decidable(id, at)?;
                 if self.person_of(&proposal.by) == self.person_of(&by) {
                     return Err(format!(
                         "proposal {id} was made by {}: a different person must approve it",
@@ -223,7 +223,7 @@ impl AccessControl {
             }
             AccessChange::Finish { id, refused: rejected } => self.kept.proposals.finish(id, rejected),
             AccessChange::Withdraw { id, by, at } => {
-                let proposal = self.kept.proposals.decidable(id, at)?;
+                let proposal = self.kept.proposals.find_decidable(id, at)?;
                 if proposal.by != by {
                     self.may_decide(proposal, &by).map_err(|reason| crate::denial::encode(&reason, false))?;
                 }
@@ -242,7 +242,7 @@ impl AccessControl {
     pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), String> {
         let operation = Operation::from_name(&proposal.operation);
         let operation = operation.ok_or_else(|| format!("'{}' is not an operation", proposal.operation))?;
-        if self.mode() == EnforcementMode::Closed {
+        if self.enforcement_mode() == EnforcementMode::Closed {
             self.authorize(Some(by), operation).map_err(|rejection| rejection.to_string())?;
         }
         Ok(())
@@ -257,7 +257,7 @@ impl AccessControl {
         proposal: Option<u64>,
     ) -> Result<(), String> {
         let mut approved_by = None;
-        if self.mode() == EnforcementMode::Closed {
+        if self.enforcement_mode() == EnforcementMode::Closed {
             let content = serde_json::to_string(&order).map_err(|error| error.to_string())?;
             let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
@@ -289,7 +289,7 @@ impl AccessControl {
                     self.add_alias(&principal, &person)?;
                 }
                 let (granted_by, revoked_at, revoked_by) = (by, None, None);
-                self.grant(Grant {
+                self.add_grant(Grant {
                     principal,
                     role,
                     scope,
@@ -311,7 +311,9 @@ impl AccessControl {
                 }
             }
         }
-        if self.mode() == EnforcementMode::Closed && self.security_officer_count() < SECURITY_OFFICERS_MIN {
+        if self.enforcement_mode() == EnforcementMode::Closed
+            && self.security_officer_count() < SECURITY_OFFICERS_MIN
+        {
             return Err(format!(
                 "at least {SECURITY_OFFICERS_MIN} security officers must remain: grant the role to someone \
                  else first"
@@ -327,7 +329,7 @@ impl AccessControl {
     }
 
     /// Adds a grant, revoking any active grant of the same role with a different scope.
-    fn grant(&mut self, new: Grant) -> Result<(), String> {
+    fn add_grant(&mut self, new: Grant) -> Result<(), String> {
         if new.principal.kind() == PrincipalKind::Node {
             return Err(format!(
                 "{}: a node certificate is not a client certificate, and nodes cannot be granted roles",
@@ -419,7 +421,7 @@ impl AccessControl {
     }
 
     /// Returns how strictly grants are enforced.
-    pub fn mode(&self) -> EnforcementMode {
+    pub fn enforcement_mode(&self) -> EnforcementMode {
         match (&self.kept.closed, self.kept.grants.is_empty()) {
             (Some(_), _) => EnforcementMode::Closed,
             (None, true) => EnforcementMode::Open,
@@ -489,8 +491,8 @@ impl AccessControl {
 
     /// Returns the union of a principal's permissions over all roles, ignoring their scopes.
     pub fn permissions(&self, principal: &Principal) -> Permissions {
-        let anyone = Permissions::of(&[Permission::Anyone]);
-        self.powers.get(principal).map_or(anyone, |powers| powers.permissions().with(anyone))
+        let anyone = Permissions::from_slice(&[Permission::Anyone]);
+        self.powers.get(principal).map_or(anyone, |powers| powers.permissions().union(anyone))
     }
 
     /// Returns the number that identifies a principal in the ledger's log; 0 if it is unknown.

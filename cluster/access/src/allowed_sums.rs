@@ -207,18 +207,23 @@ impl DailyLimitUsage {
 mod tests {
     use super::*;
 
-    fn sum(amount: u128) -> Vec<DailyTotal> {
+    fn sample_paid_totals(amount: u128) -> Vec<DailyTotal> {
         if amount == 0 { Vec::new() } else { vec![DailyTotal::new(156, DailyTotalKind::Paid, amount)] }
     }
 
-    fn allow(
+    fn apply_allow_command(
         sums: &mut DailyLimitUsageByPerson,
         command: &str,
         known: u128,
         amount: u128,
     ) -> (DailyLimitOutcome, Vec<DailyTotal>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let order = DailyLimitCommand::Allow { person, command, known: sum(known), amounts: sum(amount) };
+        let order = DailyLimitCommand::Allow {
+            person,
+            command,
+            known: sample_paid_totals(known),
+            amounts: sample_paid_totals(amount),
+        };
         let reply = sums.apply(1, order, |_| Vec::new());
         (reply.outcome, reply.sums)
     }
@@ -229,28 +234,35 @@ mod tests {
         amount: u128,
     ) -> (DailyLimitOutcome, Vec<DailyTotal>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let reply =
-            sums.apply(1, DailyLimitCommand::Return { person, command, amounts: sum(amount) }, |_| {
-                Vec::new()
-            });
+        let reply = sums.apply(
+            1,
+            DailyLimitCommand::Return { person, command, amounts: sample_paid_totals(amount) },
+            |_| Vec::new(),
+        );
         (reply.outcome, reply.sums)
     }
 
     #[test]
     fn concurrent_calls_cannot_use_the_same_headroom() {
         let mut sums = DailyLimitUsageByPerson::default();
-        assert_eq!(allow(&mut sums, "a", 0, 60), (DailyLimitOutcome::Done, sum(60)));
         assert_eq!(
-            allow(&mut sums, "b", 0, 60),
-            (DailyLimitOutcome::Changed, sum(60)),
+            apply_allow_command(&mut sums, "a", 0, 60),
+            (DailyLimitOutcome::Done, sample_paid_totals(60))
+        );
+        assert_eq!(
+            apply_allow_command(&mut sums, "b", 0, 60),
+            (DailyLimitOutcome::Changed, sample_paid_totals(60)),
             "authorised against stale totals"
         );
         assert_eq!(
-            allow(&mut sums, "a", 0, 60),
-            (DailyLimitOutcome::Before, sum(60)),
+            apply_allow_command(&mut sums, "a", 0, 60),
+            (DailyLimitOutcome::Before, sample_paid_totals(60)),
             "a retry counts only once"
         );
-        assert_eq!(allow(&mut sums, "b", 60, 40), (DailyLimitOutcome::Done, sum(100)));
+        assert_eq!(
+            apply_allow_command(&mut sums, "b", 60, 40),
+            (DailyLimitOutcome::Done, sample_paid_totals(100))
+        );
         let serialized = serde_json::to_string(&sums).unwrap();
         assert_eq!(serde_json::from_str::<DailyLimitUsageByPerson>(&serialized).unwrap(), sums);
     }
@@ -258,17 +270,17 @@ mod tests {
     #[test]
     fn rejected_amount_is_returned_only_once() {
         let mut sums = DailyLimitUsageByPerson::default();
-        allow(&mut sums, "a", 0, 60);
+        apply_allow_command(&mut sums, "a", 0, 60);
         assert_eq!(return_amount(&mut sums, "a", 60), (DailyLimitOutcome::Done, Vec::new()));
         assert_eq!(return_amount(&mut sums, "a", 60), (DailyLimitOutcome::Before, Vec::new()));
         assert_eq!(
-            allow(&mut sums, "a", 0, 60),
-            (DailyLimitOutcome::Done, sum(60)),
+            apply_allow_command(&mut sums, "a", 0, 60),
+            (DailyLimitOutcome::Done, sample_paid_totals(60)),
             "a retry after a return counts again"
         );
         assert_eq!(
             return_amount(&mut sums, "b", 60),
-            (DailyLimitOutcome::Before, sum(60)),
+            (DailyLimitOutcome::Before, sample_paid_totals(60)),
             "that command was never reserved"
         );
     }
@@ -304,12 +316,12 @@ mod tests {
         let order = |known| DailyLimitCommand::Allow {
             person: "li".parse().unwrap(),
             command: "a".to_owned(),
-            known: sum(known),
-            amounts: sum(5),
+            known: sample_paid_totals(known),
+            amounts: sample_paid_totals(5),
         };
-        assert_eq!(sums.apply(1, order(0), |_| sum(30)).outcome, DailyLimitOutcome::Changed);
-        assert_eq!(sums.apply(1, order(30), |_| sum(99)).sums, sum(35));
-        assert_eq!(sums.apply(2, order(0), |_| Vec::new()).sums, sum(5));
+        assert_eq!(sums.apply(1, order(0), |_| sample_paid_totals(30)).outcome, DailyLimitOutcome::Changed);
+        assert_eq!(sums.apply(1, order(30), |_| sample_paid_totals(99)).sums, sample_paid_totals(35));
+        assert_eq!(sums.apply(2, order(0), |_| Vec::new()).sums, sample_paid_totals(5));
         assert_eq!(sums.totals_for(&"li".parse().unwrap(), 1), None);
     }
 }

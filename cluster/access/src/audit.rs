@@ -199,7 +199,7 @@ impl AuditLog {
             path: PathBuf::new(),
             offsets: Vec::new(),
         };
-        files.resume()?;
+        files.reopen_last_file()?;
         let lost_count = lost.clone();
         let writer = std::thread::Builder::new().name("fen-audit".to_owned());
         let writer = writer.spawn(move || run_writer(&lines, files, &lost_count))?;
@@ -233,7 +233,7 @@ impl AuditLog {
     pub fn read(&self, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
         let (done, flushed) = sync_channel(1);
         let mut open = OpenFileOffsets::default();
-        let key = query.index_key().map(|search_key| index::key(&search_key));
+        let key = query.index_key().map(|search_key| index::index_key(&search_key));
         if let Some(queue) = &self.queue
             && queue.send(WriterMessage::Flush(key, done)).is_ok()
         {
@@ -296,7 +296,7 @@ fn read_with_open_file(
         let search_key = query.index_key();
         let offsets = match &search_key {
             Some(_) if open.path == *path => Some(open.offsets.clone()),
-            Some(search_key) => index::find_line_offsets(path, index::key(search_key))?,
+            Some(search_key) => index::find_line_offsets(path, index::index_key(search_key))?,
             None => None,
         };
         let mut file_entries = match offsets {
@@ -356,14 +356,14 @@ fn matching_entries_at(
         if found.len() >= limit {
             break;
         }
-        let entry = line_at(&file, u64::from(*offset))?;
+        let entry = read_entry_at(&file, u64::from(*offset))?;
         found.extend(entry.filter(|entry| query.matches(entry)));
     }
     found.reverse();
     Ok(found)
 }
 
-fn line_at(file: &File, mut offset: u64) -> io::Result<Option<AuditEntry>> {
+fn read_entry_at(file: &File, mut offset: u64) -> io::Result<Option<AuditEntry>> {
     let (mut line, mut buffer) = (Vec::new(), [0; 1_024]);
     loop {
         let length = file.read_at(&mut buffer, offset)?;
@@ -399,7 +399,7 @@ struct LogFiles {
 
 impl LogFiles {
     /// Reopens the last file for appending.
-    fn resume(&mut self) -> io::Result<()> {
+    fn reopen_last_file(&mut self) -> io::Result<()> {
         if let Some(last) = list_log_files(&self.directory)?.pop() {
             let file = OpenOptions::new().append(true).open(&last)?;
             let mut length = file.metadata()?.len();
@@ -415,7 +415,7 @@ impl LogFiles {
         Ok(())
     }
 
-    fn add(&mut self, entry: &AuditEntry) -> io::Result<()> {
+    fn append_entry(&mut self, entry: &AuditEntry) -> io::Result<()> {
         if self.open.as_ref().is_none_or(|(_, length)| *length >= self.limits.file_bytes) {
             self.rotate(&entry.at)?;
         }
@@ -423,7 +423,7 @@ impl LogFiles {
         let mut line = serde_json::to_vec(entry)?;
         line.push(b'\n');
         if let Ok(offset) = u32::try_from(*length) {
-            self.offsets.extend(index::keys(entry).map(|key| (key, offset)));
+            self.offsets.extend(index::entry_index_keys(entry).map(|key| (key, offset)));
         }
         *length += line.len() as u64;
         file.write_all(&line)
@@ -467,7 +467,7 @@ fn run_writer(lines: &Receiver<WriterMessage>, mut files: LogFiles, lost: &Atomi
             WriterMessage::Line(at_ms, mut entry) => {
                 entry.at = format_timestamp(at_ms);
                 entry.lost = lost.swap(0, Ordering::Relaxed);
-                if files.add(&entry).is_err() {
+                if files.append_entry(&entry).is_err() {
                     // The write failed. The next successful line reports how many were lost.
                     lost.fetch_add(entry.lost + 1, Ordering::Relaxed);
                     files.open = None;

@@ -69,7 +69,7 @@ impl CompiledScope {
             && self.per_day.is_none_or(|per_day| event.daily_total <= per_day)
     }
 
-    fn covers(&self, event: &EventAttributes) -> ScopeCoverage {
+    fn coverage_of(&self, event: &EventAttributes) -> ScopeCoverage {
         if event.ledger != 0 && !self.ledgers.is_empty() && !self.ledgers.contains(&event.ledger) {
             return ScopeCoverage::LedgerOutOfScope;
         }
@@ -113,11 +113,11 @@ impl EffectivePermissions {
         self.number
     }
 
-    pub(crate) fn add(&mut self, role: Role, scope: &Scope) {
+    pub(crate) fn add_role(&mut self, role: Role, scope: &Scope) {
         let permissions = role.permissions();
-        self.all = self.all.with(permissions);
+        self.all = self.all.union(permissions);
         if scope.is_unrestricted() {
-            self.unrestricted = self.unrestricted.with(permissions);
+            self.unrestricted = self.unrestricted.union(permissions);
             return;
         }
         let numbers =
@@ -172,14 +172,14 @@ impl EffectivePermissions {
         if self.unrestricted.has(permission) {
             return ScopeCoverage::Covered;
         }
-        let coverages = self.scopes_for(permission).map(|scopes| scopes.covers(event));
+        let coverages = self.scopes_for(permission).map(|scopes| scopes.coverage_of(event));
         coverages.max().unwrap_or(ScopeCoverage::LedgerOutOfScope)
     }
 }
 
 impl EffectivePermissions {
     /// Returns the reason why an event is outside the grants, if it is.
-    pub(crate) fn rejection(
+    pub(crate) fn scope_denial(
         &self,
         principal: &Principal,
         approval_role: ApprovalRole,
@@ -301,7 +301,7 @@ impl PermissionTable {
                 scoped.is_none()
             });
             let results =
-                uncovered.map(|event| effective.rejection(principal, approval_role, operation, &event));
+                uncovered.map(|event| effective.scope_denial(principal, approval_role, operation, &event));
             combine_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
         }
         if approval_role == ApprovalRole::Maker && operation.approval_policy() == ApprovalPolicy::Always {
@@ -339,7 +339,7 @@ pub enum AccessDenial {
         operation: Operation,
     },
     /// None of the caller's roles allows the operation.
-    #[error("{}: {principal} lacks the role {}", .operation.name(), Role::names_with(.operation.permission()))]
+    #[error("{}: {principal} lacks the role {}", .operation.name(), Role::names_with_permission(.operation.permission()))]
     MissingRole {
         /// The caller.
         principal: Principal,

@@ -34,7 +34,7 @@ pub enum DailyTotalKind {
 
 impl DailyTotalKind {
     /// Returns the total that an operation counts towards.
-    pub const fn of(operation: Operation) -> Self {
+    pub const fn for_operation(operation: Operation) -> Self {
         if matches!(operation.permission(), Permission::Lend) { Self::Lent } else { Self::Paid }
     }
 }

@@ -227,7 +227,7 @@ mod tests {
     use super::*;
     use rcgen::{CertificateParams, KeyPair, SanType, string::Ia5String};
 
-    fn certificate(hosts: &[&str], uris: &[&str]) -> Vec<u8> {
+    fn test_certificate(hosts: &[&str], uris: &[&str]) -> Vec<u8> {
         let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
         let mut params = CertificateParams::new(hosts).unwrap();
         let uri = |uri: &&str| SanType::URI(Ia5String::try_from(*uri).unwrap());
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn certificate_names_at_most_one_principal() {
         let principal_of =
-            |hosts: &[&str], uris: &[&str]| Principal::from_certificate(&certificate(hosts, uris));
+            |hosts: &[&str], uris: &[&str]| Principal::from_certificate(&test_certificate(hosts, uris));
         assert_eq!(
             principal_of(&[], &["fen://person/clerk-1"]).unwrap().unwrap().to_string(),
             "person/clerk-1"

@@ -109,7 +109,7 @@ impl Proposal {
     }
 
     /// Returns the hash to which an approval is bound: the SHA-256 of the operation and content.
-    pub fn hash(&self) -> String {
+    pub fn approval_hash(&self) -> String {
         let mut hasher = Sha256::new();
         hasher.update(self.operation.as_bytes());
         hasher.update([0]);
@@ -154,7 +154,7 @@ impl Proposal {
     }
 
     /// Returns the ledger's reason, if it rejected the proposal.
-    pub fn rejection(&self) -> Option<&str> {
+    pub fn rejection_reason(&self) -> Option<&str> {
         match &self.state {
             ProposalState::Refused { why: reason, .. } => Some(reason),
             ProposalState::Waiting
@@ -252,7 +252,7 @@ impl Proposals {
     }
 
     /// Returns a proposal that can still be decided.
-    pub(crate) fn decidable(&self, id: u64, now: u64) -> Result<&Proposal, String> {
+    pub(crate) fn find_decidable(&self, id: u64, now: u64) -> Result<&Proposal, String> {
         let proposal = self.get(id).ok_or_else(|| format!("proposal {id} does not exist"))?;
         match proposal.status_at(now) {
             // A proposal that was approved but not executed, because a node failed, can be approved again.
@@ -282,7 +282,7 @@ impl Proposals {
     pub(crate) fn approve(&mut self, id: u64, hash: &str, by: Principal, at: u64) -> Result<(), String> {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
         let proposal = proposal.ok_or_else(|| format!("proposal {id} does not exist"))?;
-        if proposal.hash() != hash {
+        if proposal.approval_hash() != hash {
             return Err(format!("proposal {id} differs from what was reviewed: review it again"));
         }
         if proposal.state == ProposalState::Waiting {

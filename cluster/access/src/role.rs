@@ -64,7 +64,7 @@ impl Permissions {
     pub const NONE: Self = Self(0);
 
     /// Creates a set from a list.
-    pub const fn of(permissions: &[Permission]) -> Self {
+    pub const fn from_slice(permissions: &[Permission]) -> Self {
         let (mut bits, mut index) = (0, 0);
         while index < permissions.len() {
             bits |= 1 << permissions[index] as u8;
@@ -75,7 +75,7 @@ impl Permissions {
 
     /// Returns the union of two sets.
     #[must_use]
-    pub const fn with(self, other: Self) -> Self {
+    pub const fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
@@ -146,10 +146,13 @@ impl Role {
     pub const fn permissions(self) -> Permissions {
         use Permission as May;
         match self {
-            Self::Reader => {
-                Permissions::of(&[May::View, May::ReadCustomers, May::FollowFeed, May::ReadAggregates])
-            }
-            Self::Teller => Permissions::of(&[
+            Self::Reader => Permissions::from_slice(&[
+                May::View,
+                May::ReadCustomers,
+                May::FollowFeed,
+                May::ReadAggregates,
+            ]),
+            Self::Teller => Permissions::from_slice(&[
                 May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
@@ -160,7 +163,7 @@ impl Role {
                 May::ReportFiles,
                 May::StoreTexts,
             ]),
-            Self::LoanOfficer => Permissions::of(&[
+            Self::LoanOfficer => Permissions::from_slice(&[
                 May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
@@ -169,7 +172,7 @@ impl Role {
                 May::TakeRepayments,
                 May::Lend,
             ]),
-            Self::Submitter => Permissions::of(&[
+            Self::Submitter => Permissions::from_slice(&[
                 May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
@@ -177,7 +180,7 @@ impl Role {
                 May::SubmitFiles,
                 May::StoreTexts,
             ]),
-            Self::Releaser => Permissions::of(&[
+            Self::Releaser => Permissions::from_slice(&[
                 May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
@@ -189,9 +192,11 @@ impl Role {
                 May::Pay,
                 May::TakeRepayments,
             ]),
-            Self::ProductOwner => Permissions::of(&[May::View, May::ReadAggregates, May::OwnProducts]),
-            Self::Operator => Permissions::of(&[May::View, May::RunNodes, May::Verify]),
-            Self::Auditor => Permissions::of(&[
+            Self::ProductOwner => {
+                Permissions::from_slice(&[May::View, May::ReadAggregates, May::OwnProducts])
+            }
+            Self::Operator => Permissions::from_slice(&[May::View, May::RunNodes, May::Verify]),
+            Self::Auditor => Permissions::from_slice(&[
                 May::View,
                 May::ReadCustomers,
                 May::FollowFeed,
@@ -201,13 +206,13 @@ impl Role {
                 May::BackUp,
                 May::ReadAccess,
             ]),
-            Self::SecurityOfficer => Permissions::of(&[May::View, May::ReadAccess, May::GrantAccess]),
-            Self::Relay => Permissions::of(&[May::View, May::FollowFeed]),
+            Self::SecurityOfficer => Permissions::from_slice(&[May::View, May::ReadAccess, May::GrantAccess]),
+            Self::Relay => Permissions::from_slice(&[May::View, May::FollowFeed]),
         }
     }
 
     /// Returns the names of the roles that have a permission, for messages.
-    pub fn names_with(permission: Permission) -> String {
+    pub fn names_with_permission(permission: Permission) -> String {
         let matching = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
         matching.map(Self::name).collect::<Vec<_>>().join(" or ")
     }

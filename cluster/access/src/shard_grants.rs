@@ -140,7 +140,7 @@ impl From<ShardGrants> for ShardGrantsState {
 
 fn effective_permissions(entitled: &PrincipalRoles) -> EffectivePermissions {
     let mut powers = EffectivePermissions::default();
-    entitled.roles.iter().for_each(|held| powers.add(held.role, &held.scope));
+    entitled.roles.iter().for_each(|held| powers.add_role(held.role, &held.scope));
     powers
 }
 
@@ -258,7 +258,7 @@ impl ShardGrants {
         requesters: &RequesterAndApprover,
         check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), AccessDenial>,
     ) -> Result<(), AccessDenial> {
-        authorize(&self.holders, |principal| self.person_behind(principal), requesters, check)
+        authorize_requesters(&self.holders, |principal| self.person_behind(principal), requesters, check)
     }
 }
 
@@ -267,7 +267,7 @@ impl ShardGrants {
 ///
 /// # Errors
 /// Returns the missing permission or approval.
-pub fn authorize<'a>(
+pub fn authorize_requesters<'a>(
     holders: &PermissionTable,
     person: impl Fn(&'a Principal) -> &'a Principal,
     requesters: &'a RequesterAndApprover,

@@ -11,7 +11,7 @@ use ring::signature::{
 /// The crypto provider for `jsonwebtoken`.
 pub(crate) static RING: CryptoProvider = CryptoProvider {
     signer_factory: no_signer,
-    verifier_factory: verifier,
+    verifier_factory: build_jwt_verifier,
     key_utils: KeyUtils::new_unimplemented(),
 };
 
@@ -52,7 +52,7 @@ struct RingVerifier {
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "the library requires this function signature")]
-fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifier>> {
+fn build_jwt_verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifier>> {
     let method = verification_method(*algorithm).filter(|_| key.family() == algorithm.family());
     let method = method.ok_or(ErrorKind::UnsupportedAlgorithm)?;
     Ok(Box::new(RingVerifier { algorithm: *algorithm, method, key: key.kind().clone() }))

@@ -33,7 +33,7 @@ fn change(access: &mut AccessControl, change: AccessChange) -> Result<(), String
 /// Returns a cluster with enforced grants for two security officers, a teller and two loan officers.
 fn with_enforced_grants() -> AccessControl {
     let mut access = AccessControl::default();
-    assert_eq!(access.mode(), EnforcementMode::Open);
+    assert_eq!(access.enforcement_mode(), EnforcementMode::Open);
     let roles = [
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
@@ -44,9 +44,9 @@ fn with_enforced_grants() -> AccessControl {
     for (name, role) in roles {
         change(&mut access, order(grant(name, role, Scope::default()), "sun", 1, None)).unwrap();
     }
-    assert_eq!(access.mode(), EnforcementMode::Watched);
+    assert_eq!(access.enforcement_mode(), EnforcementMode::Watched);
     change(&mut access, AccessChange::Close { by: principal("sun"), at: 2 }).unwrap();
-    assert_eq!(access.mode(), EnforcementMode::Closed);
+    assert_eq!(access.enforcement_mode(), EnforcementMode::Closed);
     access
 }
 
@@ -57,7 +57,7 @@ fn propose(access: &mut AccessControl, operation: Operation, content: &str, by: 
 }
 
 fn approve(access: &mut AccessControl, proposal: &Proposal, by: &str, at: u64) -> Result<(), String> {
-    let (id, hash) = (proposal.id, proposal.hash());
+    let (id, hash) = (proposal.id, proposal.approval_hash());
     change(access, AccessChange::Release { id, hash, by: principal(by), at })
 }
 
@@ -171,7 +171,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
     );
 
     let other = Proposal { content: "loan 18".into(), ..proposal.clone() };
-    assert_ne!(other.hash(), proposal.hash());
+    assert_ne!(other.approval_hash(), proposal.approval_hash());
     assert!(approve(&mut access, &other, "he", 12).unwrap_err().contains("differs from what was reviewed"));
     assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().contains("loan_officer"));
     let late = approve(&mut access, &proposal, "he", 10 + EXPIRES_AFTER_MS);

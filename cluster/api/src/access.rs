@@ -2,7 +2,7 @@
 
 use crate::client::{Client, ClientFuture};
 use crate::error::ClientError;
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::{AccountId, TransferId};
 
@@ -12,23 +12,29 @@ impl Client {
         let message = wire::AccessRequest { json: command.to_owned() };
         let call = move |channel| {
             let message = message.clone();
-            async move { cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).access(message).await }
+            async move {
+                new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).access(message).await
+            }
         };
-        Box::pin(async move { Ok(self.call(call).await?.json) })
+        Box::pin(async move { Ok(self.call_with_retry(call).await?.json) })
     }
 
     /// Returns the requester and approver of each transfer, as recorded in history. An entry is empty if no
     /// principal was named, and `None` if it was not recorded.
     pub async fn requested_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
-        self.requesters("asked_by", ids.iter().map(ToString::to_string).collect()).await
+        self.fetch_requester_names("asked_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
     /// Returns the principal that opened each account, in the same format.
     pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
-        self.requesters("opened_by", ids.iter().map(ToString::to_string).collect()).await
+        self.fetch_requester_names("opened_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
-    async fn requesters(&self, query: &str, ids: Vec<String>) -> Result<Vec<Option<String>>, ClientError> {
+    async fn fetch_requester_names(
+        &self,
+        query: &str,
+        ids: Vec<String>,
+    ) -> Result<Vec<Option<String>>, ClientError> {
         let reply = self.access(&serde_json::json!({ query: ids }).to_string()).await?;
         let mut reply: serde_json::Value = serde_json::from_str(&reply).unwrap_or_default();
         let names: Option<Vec<Option<String>>> = serde_json::from_value(reply["asked_by"].take()).ok();

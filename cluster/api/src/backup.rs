@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
 
 /// The cluster directory, including the payment file registry, is sent in a single message.
@@ -12,7 +12,7 @@ impl Client {
     /// Takes a point-in-time snapshot of all shards, which stays readable for a limited time.
     pub async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
         let call = |channel| async move {
-            let mut cluster = cluster(channel).max_decoding_message_size(DIRECTORY_BYTES_MAX);
+            let mut cluster = new_cluster_client(channel).max_decoding_message_size(DIRECTORY_BYTES_MAX);
             cluster.begin_backup(wire::BackupRequest {}).await
         };
         self.call_long(call).await
@@ -26,8 +26,13 @@ impl Client {
     ) -> Result<wire::BackupPiece, ClientError> {
         let call = |channel| {
             let request = request.clone();
-            async move { cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).read_backup(request).await }
+            async move {
+                new_cluster_client(channel)
+                    .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                    .read_backup(request)
+                    .await
+            }
         };
-        self.call(call).await
+        self.call_with_retry(call).await
     }
 }

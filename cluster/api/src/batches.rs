@@ -34,15 +34,15 @@ message_mappings! {
 }
 
 /// The acceptance modes of a file, indexed by wire number.
-const ACCEPTANCES: [Acceptance; 3] = [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
+const ACCEPTANCE_MODES: [Acceptance; 3] = [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
 
 impl MessageField<u32> for Acceptance {
     fn to_wire(&self) -> u32 {
-        (0..).zip(ACCEPTANCES).find(|(_, known)| known == self).map_or(0, |(number, _)| number)
+        (0..).zip(ACCEPTANCE_MODES).find(|(_, known)| known == self).map_or(0, |(number, _)| number)
     }
 
     fn from_wire(wire_value: &u32) -> Result<Self, String> {
-        let known = (0..).zip(ACCEPTANCES).find(|(number, _)| number == wire_value);
+        let known = (0..).zip(ACCEPTANCE_MODES).find(|(number, _)| number == wire_value);
         known.map(|(_, known)| known).ok_or_else(|| "is not supported by this release".to_owned())
     }
 }
@@ -70,11 +70,11 @@ pub fn entry(message: wire::BatchEntry) -> Option<BatchEntry> {
 }
 
 /// The period units, indexed by wire number.
-const UNITS: [PeriodUnit; 3] = [PeriodUnit::Day, PeriodUnit::Week, PeriodUnit::Month];
+const PERIOD_UNITS: [PeriodUnit; 3] = [PeriodUnit::Day, PeriodUnit::Week, PeriodUnit::Month];
 
 /// Encodes a standing instruction.
 pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstruction {
-    let unit = UNITS.iter().position(|unit| *unit == instruction.every.unit);
+    let unit = PERIOD_UNITS.iter().position(|unit| *unit == instruction.every.unit);
     wire::StandingInstruction {
         name: instruction.name.clone(),
         debit_account_id: halves(instruction.debit_account_id.get()),
@@ -102,7 +102,7 @@ pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
         ledger: LedgerCode::new(message.ledger),
         first_on: BusinessDate::new(message.first_on),
         every: Period {
-            unit: *UNITS.get(usize::try_from(message.unit).ok()?)?,
+            unit: *PERIOD_UNITS.get(usize::try_from(message.unit).ok()?)?,
             every: u16::try_from(message.every).ok()?,
         },
         last_on: message.last_on.map(BusinessDate::new),
@@ -190,7 +190,7 @@ pub fn reply(message: wire::BatchReply) -> Option<BatchReply> {
     })
 }
 
-pub(crate) fn batches(channel: AuthChannel) -> BatchesClient<AuthChannel> {
+pub(crate) fn new_batches_client(channel: AuthChannel) -> BatchesClient<AuthChannel> {
     BatchesClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
@@ -199,7 +199,7 @@ impl Client {
     /// file's current state.
     pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
         let message = order_message(order);
-        reply(call!(self.call, batches.order(message)).await?).ok_or(UNSUPPORTED_ENTRY)
+        reply(call!(self.call_with_retry, new_batches_client.order(message)).await?).ok_or(UNSUPPORTED_ENTRY)
     }
 
     /// Returns at most [`ENTRIES_MAX`] registry entries after the given key, and the business date.
@@ -210,7 +210,7 @@ impl Client {
     ) -> Result<(Vec<BatchEntry>, Option<BusinessDate>), ClientError> {
         let message =
             wire::BatchQuery { after: halves(after), message_id: message_id.to_owned(), limit: ENTRIES_MAX };
-        let list = call!(self.call, batches.list(message)).await?;
+        let list = call!(self.call_with_retry, new_batches_client.list(message)).await?;
         let entries: Option<_> = list.entries.into_iter().map(entry).collect();
         Ok((entries.ok_or(UNSUPPORTED_ENTRY)?, list.business_date.map(BusinessDate::new)))
     }
@@ -222,7 +222,7 @@ impl Client {
             let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();
             let is_first = after.is_empty();
             let message = wire::StandingQuery { after, of_day: which == Which::OfDay, limit: ENTRIES_MAX };
-            let list = call!(self.call, batches.standing(message)).await?;
+            let list = call!(self.call_with_retry, new_batches_client.standing(message)).await?;
             if is_first {
                 all.begun = BusinessDate::new(list.begun);
                 all.next_on = list.next_on.map(BusinessDate::new);
@@ -241,7 +241,7 @@ impl Client {
             loan: halves(loan),
             events: events.iter().map(|event| id_message(*event)).collect(),
         };
-        let response = call!(self.call, batches.moved(message)).await?;
+        let response = call!(self.call_with_retry, new_batches_client.moved(message)).await?;
         if response.amounts.len() != events.len() {
             return Err(ClientError::Garbled("expected one amount per event"));
         }

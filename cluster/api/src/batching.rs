@@ -32,7 +32,7 @@ const MERGE_PAUSE: Duration = Duration::from_secs(5);
 
 /// The results of a request.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) struct Submitted {
+pub(crate) struct SubmissionResults {
     pub(crate) results: Vec<PackedResult>,
     /// Whether an earlier attempt, by the client or by the node, may have applied the events.
     pub(crate) was_retried: bool,
@@ -48,7 +48,7 @@ pub(crate) trait BatchSender: Clone + Send + Sync + 'static {
         &self,
         transfers: &[Transfer],
         started: Instant,
-    ) -> impl Future<Output = Result<Submitted, ClientError>> + Send;
+    ) -> impl Future<Output = Result<SubmissionResults, ClientError>> + Send;
 
     /// Makes one attempt to send the events of several calls.
     fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedAttempt> + Send;
@@ -56,7 +56,7 @@ pub(crate) trait BatchSender: Clone + Send + Sync + 'static {
 
 /// The outcome of [`BatchSender::send_merged`].
 pub(crate) enum MergedAttempt {
-    Succeeded(Submitted),
+    Succeeded(SubmissionResults),
     /// The events may have been applied.
     Failed,
     /// The node does not accept merged requests; nothing was sent.
@@ -66,13 +66,13 @@ pub(crate) enum MergedAttempt {
 /// The calls of a client that have not been sent yet.
 #[derive(Default)]
 pub(crate) struct Batcher {
-    queue: Mutex<Queue>,
+    queue: Mutex<CallQueue>,
     /// Notified when the queue has as many calls as the next request expects.
     complete: Notify,
 }
 
 #[derive(Default)]
-struct Queue {
+struct CallQueue {
     calls: VecDeque<QueuedCall>,
     has_dispatcher: bool,
     expected: usize,
@@ -82,13 +82,13 @@ struct Queue {
 
 struct QueuedCall {
     events: Vec<Transfer>,
-    dispatch: oneshot::Sender<Dispatch>,
+    dispatch: oneshot::Sender<DispatchOutcome>,
 }
 
 /// The outcome of dispatching a queued call.
-enum Dispatch {
+enum DispatchOutcome {
     /// It was part of a merged request.
-    Merged(Submitted),
+    Merged(SubmissionResults),
     /// It was the only call. The caller sends it, and the queue waits until the sender is dropped.
     Only(oneshot::Sender<()>),
     /// The caller sends it alone.
@@ -96,13 +96,13 @@ enum Dispatch {
 }
 
 impl QueuedCall {
-    fn finish(self, dispatch: Dispatch) {
+    fn finish(self, dispatch: DispatchOutcome) {
         // Fails only if the caller has dropped the call.
         let _cancelled = self.dispatch.send(dispatch);
     }
 }
 
-impl Queue {
+impl CallQueue {
     /// Removes as many calls as fit in one request, and discards cancelled ones.
     fn take_batch(&mut self) -> Vec<QueuedCall> {
         self.calls.retain(|call| !call.dispatch.is_closed());
@@ -126,12 +126,12 @@ impl Queue {
 }
 
 impl Batcher {
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn lock_queue(&self) -> MutexGuard<'_, CallQueue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn is_paused(&self) -> bool {
-        self.queue().paused_until.is_some_and(|until| Instant::now() < until)
+        self.lock_queue().paused_until.is_some_and(|until| Instant::now() < until)
     }
 }
 
@@ -146,30 +146,30 @@ fn can_batch(transfers: &[Transfer]) -> bool {
 pub(crate) async fn submit(
     client: &impl BatchSender,
     transfers: &[Transfer],
-) -> Result<Submitted, ClientError> {
+) -> Result<SubmissionResults, ClientError> {
     let started = Instant::now();
     let dispatch = if can_batch(transfers) && !client.batcher().is_paused() {
-        enqueue(client, transfers).await.unwrap_or(Dispatch::Unmerged { was_sent: true })
+        enqueue(client, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
     } else {
-        Dispatch::Unmerged { was_sent: false }
+        DispatchOutcome::Unmerged { was_sent: false }
     };
     let (in_flight, was_sent) = match dispatch {
-        Dispatch::Merged(submitted) => return Ok(submitted),
-        Dispatch::Only(in_flight) => (Some(in_flight), false),
-        Dispatch::Unmerged { was_sent } => (None, was_sent),
+        DispatchOutcome::Merged(submitted) => return Ok(submitted),
+        DispatchOutcome::Only(in_flight) => (Some(in_flight), false),
+        DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
     };
     // Boxed, because the retry loop's future is large and would be part of every caller's.
     let submitted = Box::pin(client.send_alone(transfers, started)).await?;
     if in_flight.is_some() {
-        client.batcher().queue().update_expected();
+        client.batcher().lock_queue().update_expected();
     }
-    Ok(Submitted { was_retried: submitted.was_retried || was_sent, ..submitted })
+    Ok(SubmissionResults { was_retried: submitted.was_retried || was_sent, ..submitted })
 }
 
-fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<Dispatch> {
+fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<DispatchOutcome> {
     let (dispatch, dispatched) = oneshot::channel();
     let needs_dispatcher = {
-        let mut queue = client.batcher().queue();
+        let mut queue = client.batcher().lock_queue();
         queue.calls.push_back(QueuedCall { events: transfers.to_vec(), dispatch });
         if queue.is_complete() {
             client.batcher().complete.notify_one();
@@ -188,13 +188,13 @@ async fn run_batcher(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
         let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
-        while !batcher.queue().is_complete() {
+        while !batcher.lock_queue().is_complete() {
             if tokio::time::timeout_at(deadline, batcher.complete.notified()).await.is_err() {
                 break;
             }
         }
         let mut calls = {
-            let mut queue = batcher.queue();
+            let mut queue = batcher.lock_queue();
             let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected));
             queue.batching_delay.record_sent(calls.len(), expected);
             if calls.is_empty() {
@@ -205,7 +205,7 @@ async fn run_batcher(client: impl BatchSender) {
         };
         let (in_flight, finished) = oneshot::channel();
         if calls.len() == 1 {
-            calls.remove(0).finish(Dispatch::Only(in_flight));
+            calls.remove(0).finish(DispatchOutcome::Only(in_flight));
         } else {
             let client = client.clone();
             tokio::spawn(async move {
@@ -221,27 +221,27 @@ async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
     let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.events).copied().collect();
     let was_sent = match client.send_merged(&events).await {
         MergedAttempt::Succeeded(submitted) if submitted.results.len() == events.len() => {
-            client.batcher().queue().update_expected();
-            return distribute(calls, &submitted);
+            client.batcher().lock_queue().update_expected();
+            return distribute_results(calls, &submitted);
         }
         MergedAttempt::Succeeded(_) | MergedAttempt::Failed => {
-            client.batcher().queue().paused_until = Some(Instant::now() + MERGE_PAUSE);
+            client.batcher().lock_queue().paused_until = Some(Instant::now() + MERGE_PAUSE);
             true
         }
         MergedAttempt::NotSent => false,
     };
     for call in calls {
-        call.finish(Dispatch::Unmerged { was_sent });
+        call.finish(DispatchOutcome::Unmerged { was_sent });
     }
 }
 
 /// Gives each call its part of the results, of which there is one for each event.
-fn distribute(calls: Vec<QueuedCall>, submitted: &Submitted) {
+fn distribute_results(calls: Vec<QueuedCall>, submitted: &SubmissionResults) {
     let mut rest = submitted.results.as_slice();
     for call in calls {
         let (own, others) = rest.split_at(call.events.len());
         let was_retried = submitted.was_retried;
-        call.finish(Dispatch::Merged(Submitted { results: own.to_vec(), was_retried }));
+        call.finish(DispatchOutcome::Merged(SubmissionResults { results: own.to_vec(), was_retried }));
         rest = others;
     }
 }
@@ -251,15 +251,16 @@ mod tests {
     use super::*;
     use fen_book::{CreateTransferStatus, Timestamp};
 
-    fn call(events: usize) -> (QueuedCall, oneshot::Receiver<Dispatch>) {
+    fn sample_queued_call(events: usize) -> (QueuedCall, oneshot::Receiver<DispatchOutcome>) {
         let (dispatch, dispatched) = oneshot::channel();
         (QueuedCall { events: vec![Transfer::default(); events], dispatch }, dispatched)
     }
 
     #[test]
     fn batches_take_the_calls_that_fit_and_skip_cancelled_ones() {
-        let (calls, mut callers): (VecDeque<_>, Vec<_>) = (0..42).map(|_| call(BATCHED_EVENTS_MAX)).unzip();
-        let mut queue = Queue { calls, ..Queue::default() };
+        let (calls, mut callers): (VecDeque<_>, Vec<_>) =
+            (0..42).map(|_| sample_queued_call(BATCHED_EVENTS_MAX)).unzip();
+        let mut queue = CallQueue { calls, ..CallQueue::default() };
         drop(callers.remove(3));
         assert_eq!(queue.take_batch().len(), EVENTS_MAX / BATCHED_EVENTS_MAX);
         assert_eq!(queue.take_batch().len(), 41 - EVENTS_MAX / BATCHED_EVENTS_MAX);
@@ -272,12 +273,12 @@ mod tests {
             timestamp: Timestamp::new(at),
             status: CreateTransferStatus::Created.number(),
         };
-        let ((one, first), (two, second)) = (call(1), call(2));
+        let ((one, first), (two, second)) = (sample_queued_call(1), sample_queued_call(2));
         let results = vec![result(1), result(2), result(3)];
-        distribute(vec![one, two], &Submitted { results, was_retried: true });
+        distribute_results(vec![one, two], &SubmissionResults { results, was_retried: true });
         for (mut caller, results) in [(first, vec![result(1)]), (second, vec![result(2), result(3)])] {
-            let Ok(Dispatch::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
-            assert_eq!(submitted, Submitted { results, was_retried: true });
+            let Ok(DispatchOutcome::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
+            assert_eq!(submitted, SubmissionResults { results, was_retried: true });
         }
     }
 

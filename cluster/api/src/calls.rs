@@ -1,10 +1,10 @@
 //! The remaining client calls: limits, account openings, receipts, chains, positions, queries, loans, and
 //! arbitrary JSON commands.
 
-use crate::client::{Client, call, id_message, transfers};
+use crate::client::{Client, call, decode_transfers, id_message};
 use crate::error::ClientError;
 use crate::mapping::MessageField as _;
-use crate::services::{cluster, ledger};
+use crate::services::{new_cluster_client, new_ledger_client};
 use crate::{records, replies, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
@@ -33,7 +33,7 @@ impl Client {
         to: &str,
     ) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveToRequest { before: before.get(), to: to.to_owned() };
-        Ok(call!(self.call_long, cluster.archive_to(message)).await?.members)
+        Ok(call!(self.call_long, new_cluster_client.archive_to(message)).await?.members)
     }
 
     /// Posts transfers and returns each outcome with the balances of both accounts immediately after it.
@@ -45,7 +45,7 @@ impl Client {
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
         validate_results(
-            call!(self.call, ledger.create_transfers_with_balances(message))
+            call!(self.call_with_retry, new_ledger_client.create_transfers_with_balances(message))
                 .await?
                 .receipts
                 .iter()
@@ -63,7 +63,7 @@ impl Client {
         let message =
             wire::OpenAccountsRequest { openings: openings.iter().map(records::opening_message).collect() };
         validate_results(
-            call!(self.call, ledger.open_accounts(message))
+            call!(self.call_with_retry, new_ledger_client.open_accounts(message))
                 .await?
                 .openings
                 .iter()
@@ -80,7 +80,12 @@ impl Client {
     ) -> Result<Vec<Outcome<SetLimitStatus>>, ClientError> {
         let message = wire::SetLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
         validate_results(
-            call!(self.call, ledger.set_limits(message)).await?.results.iter().map(replies::limit).collect(),
+            call!(self.call_with_retry, new_ledger_client.set_limits(message))
+                .await?
+                .results
+                .iter()
+                .map(replies::limit)
+                .collect(),
             changes.len(),
         )
     }
@@ -89,7 +94,12 @@ impl Client {
     pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
         let message = wire::EndChainsRequest { ends: ends.iter().map(records::chain_end_message).collect() };
         validate_results(
-            call!(self.call, ledger.end_chains(message)).await?.results.iter().map(replies::chain).collect(),
+            call!(self.call_with_retry, new_ledger_client.end_chains(message))
+                .await?
+                .results
+                .iter()
+                .map(replies::chain)
+                .collect(),
             ends.len(),
         )
     }
@@ -97,32 +107,34 @@ impl Client {
     /// Returns accounts with all their pending transfers. Each account is read atomically.
     pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
-        let found: Result<_, String> = call!(self.call, ledger.lookup_positions(message))
-            .await?
-            .found
-            .iter()
-            .map(records::position)
-            .collect();
+        let found: Result<_, String> =
+            call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
+                .await?
+                .found
+                .iter()
+                .map(records::position)
+                .collect();
         found.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the accounts that match a filter, across all shards.
     pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientError> {
         let message = records::query_filter_message(filter);
-        let accounts: Result<_, String> = call!(self.call, ledger.query_accounts(message))
-            .await?
-            .found
-            .iter()
-            .filter_map(|found| found.account.as_ref())
-            .map(records::account)
-            .collect();
+        let accounts: Result<_, String> =
+            call!(self.call_with_retry, new_ledger_client.query_accounts(message))
+                .await?
+                .found
+                .iter()
+                .filter_map(|found| found.account.as_ref())
+                .map(records::account)
+                .collect();
         accounts.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the transfers that match a filter, across all shards.
     pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::query_filter_message(filter);
-        Ok(transfers(&call!(self.call, ledger.query_transfers(message)).await?)?
+        Ok(decode_transfers(&call!(self.call_with_retry, new_ledger_client.query_transfers(message)).await?)?
             .into_iter()
             .flatten()
             .collect())
@@ -132,7 +144,7 @@ impl Client {
     /// `exists`.
     pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
         let message = wire::LoanBatch { command: command.encode() };
-        call!(self.call, ledger.loans(message)).await
+        call!(self.call_with_retry, new_ledger_client.loans(message)).await
     }
 
     /// Submits a deposit product, or opens or closes deposits on accounts. Returns one outcome for each.
@@ -141,7 +153,7 @@ impl Client {
         command: &AgreementCommand,
     ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
         let message = wire::LoanBatch { command: command.encode() };
-        let outcomes = call!(self.call, ledger.loans(message))
+        let outcomes = call!(self.call_with_retry, new_ledger_client.loans(message))
             .await?
             .results
             .iter()
@@ -161,7 +173,7 @@ impl Client {
     /// Returns loans as of the business date, in the JSON format of `fen exec`.
     pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(*id)).collect() };
-        Ok(call!(self.call, ledger.lookup_loans(message))
+        Ok(call!(self.call_with_retry, new_ledger_client.lookup_loans(message))
             .await?
             .found
             .into_iter()
@@ -172,7 +184,7 @@ impl Client {
     /// Returns the loans and credit lines of an account, including those not yet drawn.
     pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
         let message = wire::Ids { ids: vec![id_message(account.get())] };
-        Ok(call!(self.call, ledger.loans_of(message))
+        Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message))
             .await?
             .ids
             .into_iter()
@@ -183,13 +195,14 @@ impl Client {
     /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.
     pub async fn execute(&self, command: &str) -> Result<String, ClientError> {
         let message = wire::Command { json: command.to_owned() };
-        Ok(call!(self.call, ledger.execute(message)).await?.json)
+        Ok(call!(self.call_with_retry, new_ledger_client.execute(message)).await?.json)
     }
 
     /// Returns the totals of each ledger.
     pub async fn trial_balance(&self) -> Result<wire::TrialBalance, ClientError> {
-        let request =
-            |channel| async move { ledger(channel).get_trial_balance(wire::TrialBalanceRequest {}).await };
-        self.call(request).await
+        let request = |channel| async move {
+            new_ledger_client(channel).get_trial_balance(wire::TrialBalanceRequest {}).await
+        };
+        self.call_with_retry(request).await
     }
 }

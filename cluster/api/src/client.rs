@@ -8,13 +8,13 @@ mod admin;
 mod ledger_calls;
 mod retry;
 
-pub(crate) use ledger_calls::{id_message, transfers};
+pub(crate) use ledger_calls::{decode_transfers, id_message};
 pub(crate) use retry::is_retryable;
 
 use crate::batching::Batcher;
 use crate::error::ClientError;
 use crate::liveness::FirstContact;
-use crate::nodes::Nodes;
+use crate::nodes::NodePool;
 use crate::security::ClientSecurity;
 use crate::token::Token;
 use futures_util::future::BoxFuture;
@@ -83,17 +83,17 @@ impl Default for ClientOptions {
 /// all clones share the connections.
 #[derive(Clone)]
 pub struct Client {
-    shared: Arc<Shared>,
+    shared: Arc<SharedClientState>,
 }
 
-struct Shared {
+struct SharedClientState {
     options: ClientOptions,
     token: Option<Token>,
     reason: Option<HeaderValue>,
     reads_snapshots: bool,
     /// Whether the client follows a node's leader hint, or stays on the single connection that it was given.
     follows_leader: bool,
-    nodes: Mutex<Nodes>,
+    nodes: Mutex<NodePool>,
     batcher: Batcher,
     first_response: FirstContact,
     on_stale_response: Option<fn(Duration)>,
@@ -114,20 +114,25 @@ impl Client {
         if addresses.is_empty() {
             return Err(ClientError::Setup("no node address specified".to_owned()));
         }
-        let nodes = Nodes::from_addresses(addresses, options.security.as_ref())?;
+        let nodes = NodePool::from_addresses(addresses, options.security.as_ref())?;
         Ok(Self::from_parts(nodes, options, token, true))
     }
 
     /// Creates a client over an existing connection to a node that forwards requests to their leaders.
     pub fn over(channel: Channel, options: ClientOptions) -> Self {
-        Self::from_parts(Nodes::from_channel(channel), options, None, false)
+        Self::from_parts(NodePool::from_channel(channel), options, None, false)
     }
 
-    fn from_parts(nodes: Nodes, options: ClientOptions, token: Option<Token>, follows_leader: bool) -> Self {
+    fn from_parts(
+        nodes: NodePool,
+        options: ClientOptions,
+        token: Option<Token>,
+        follows_leader: bool,
+    ) -> Self {
         let (nodes, batcher, first_response) =
             (Mutex::new(nodes), Batcher::default(), FirstContact::default());
         let (reason, on_stale_response) = (None, None);
-        let shared = Shared {
+        let shared = SharedClientState {
             options,
             token,
             reason,
@@ -170,7 +175,7 @@ impl Client {
     #[must_use]
     pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.first_response = FirstContact::within(timeout);
+            shared.first_response = FirstContact::with_timeout(timeout);
         }
         self
     }

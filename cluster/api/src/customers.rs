@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 const BUCKET_CURSORS: usize = 1 << 24;
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
-fn malformed(error: serde_json::Error) -> ConnectionError {
+fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
     ConnectionError::Unreachable(error.to_string())
 }
 
@@ -19,14 +19,14 @@ impl Network {
     fn request_customers(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
         let reply = self.block_on(crate::with_code(self.client().access(&command)))?;
-        let mut reply: Value = serde_json::from_str(&reply).map_err(malformed)?;
+        let mut reply: Value = serde_json::from_str(&reply).map_err(malformed_json_error)?;
         Ok(reply["customers"].take())
     }
 }
 
 impl CustomerFile for Network {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        serde_json::from_value(self.request_customers(&json!(request))?).map_err(malformed)
+        serde_json::from_value(self.request_customers(&json!(request))?).map_err(malformed_json_error)
     }
 
     fn search(&self, text: &str, limit: usize) -> Result<CustomerMatches, ConnectionError> {
@@ -35,16 +35,19 @@ impl CustomerFile for Network {
         if matches!(response, Err(ConnectionError::Rejected(_))) {
             // A node of release 0.3.0 does not know the request, and holds all customers.
             let file: &dyn CustomerFile = self;
-            return Ok(CustomerMatches { found: file.find(text, limit)?, missing_shards: Vec::new() });
+            return Ok(CustomerMatches {
+                found: file.find_by_name(text, limit)?,
+                missing_shards: Vec::new(),
+            });
         }
-        serde_json::from_value(response?).map_err(malformed)
+        serde_json::from_value(response?).map_err(malformed_json_error)
     }
 
     fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {
         if cursor < BUCKET_CURSORS {
             let response = self.request_customers(&json!(ClusterRequest::Export(cursor)));
             if cursor > 0 || !matches!(response, Err(ConnectionError::Rejected(_))) {
-                return serde_json::from_value(response?).map_err(malformed);
+                return serde_json::from_value(response?).map_err(malformed_json_error);
             }
         }
         let page = export_bucket(self, cursor.saturating_sub(BUCKET_CURSORS))?;

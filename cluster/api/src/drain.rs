@@ -2,7 +2,7 @@
 
 use crate::client::{ClientFuture, call};
 use crate::problems::name;
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::{Client, ClientError, wire};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,7 +32,9 @@ impl Client {
     /// Restarts a node. The request must be sent to that node.
     pub fn restart(&self, node: u64) -> ClientFuture<'_, ()> {
         let message = wire::RestartRequest { node };
-        Box::pin(async move { call!(self.call, cluster.restart(message)).await.map(|_| ()) })
+        Box::pin(
+            async move { call!(self.call_with_retry, new_cluster_client.restart(message)).await.map(|_| ()) },
+        )
     }
 
     /// Transfers a group's leadership to the voter with the least lag, and waits for the leader to change.

@@ -127,12 +127,12 @@ impl ClientError {
 
     /// Converts a status that a retry cannot change.
     pub(crate) fn from_rejection(status: &Status) -> Self {
-        Self::Refused(status.message().to_owned()).recorded_as(code_of(status))
+        Self::Refused(status.message().to_owned()).recorded_as(error_code_of(status))
     }
 }
 
 /// Returns the code that a status carries, or else the one that its gRPC status and message imply.
-pub(crate) fn code_of(status: &Status) -> ErrorCode {
+pub(crate) fn error_code_of(status: &Status) -> ErrorCode {
     let text = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());
     let proposal = text(PROPOSAL_KEY).and_then(|id| id.parse().ok());
     let shard = text(SHARD_KEY).and_then(|shard| shard.parse().ok());
@@ -176,10 +176,10 @@ pub use self::ClientError as ClientFault;
 mod tests {
     use super::*;
 
-    const RELEASED: &str =
+    const RELEASED_APPROVAL_MESSAGE: &str =
         "write_off: a second person has to release it; it waits as proposal 9: fen approve 9";
 
-    fn denied(message: &str, metadata: &[(&'static str, &'static str)]) -> Status {
+    fn permission_denied_status(message: &str, metadata: &[(&'static str, &'static str)]) -> Status {
         let mut status = Status::permission_denied(message);
         for (key, value) in metadata {
             status.metadata_mut().insert(*key, value.parse().unwrap());
@@ -190,18 +190,27 @@ mod tests {
     #[test]
     fn code_takes_precedence_over_the_message() {
         let awaiting = [(ERROR_CODE_KEY, "awaiting_approval"), (PROPOSAL_KEY, "7")];
-        for message in ["", RELEASED] {
-            assert_eq!(code_of(&denied(message, &awaiting)), ErrorCode::AwaitingApproval { proposal: 7 });
+        for message in ["", RELEASED_APPROVAL_MESSAGE] {
+            assert_eq!(
+                error_code_of(&permission_denied_status(message, &awaiting)),
+                ErrorCode::AwaitingApproval { proposal: 7 }
+            );
             for name in ["permission_denied", "of_a_later_release", "awaiting_approval"] {
-                assert_eq!(code_of(&denied(message, &[(ERROR_CODE_KEY, name)])), ErrorCode::PermissionDenied);
+                assert_eq!(
+                    error_code_of(&permission_denied_status(message, &[(ERROR_CODE_KEY, name)])),
+                    ErrorCode::PermissionDenied
+                );
             }
         }
     }
 
     #[test]
     fn responses_of_released_nodes_are_decoded() {
-        assert_eq!(code_of(&denied(RELEASED, &[])), ErrorCode::AwaitingApproval { proposal: 9 });
-        let invalid = |message: &str| code_of(&Status::invalid_argument(message));
+        assert_eq!(
+            error_code_of(&permission_denied_status(RELEASED_APPROVAL_MESSAGE, &[])),
+            ErrorCode::AwaitingApproval { proposal: 9 }
+        );
+        let invalid = |message: &str| error_code_of(&Status::invalid_argument(message));
         assert_eq!(invalid("grant: person/li lacks the role security_officer"), ErrorCode::PermissionDenied);
         assert_eq!(invalid("invalid access command: unknown variant `revoked`"), ErrorCode::Unsupported);
         assert_eq!(invalid("a batch of 127 bytes"), ErrorCode::InvalidRequest);
@@ -210,7 +219,7 @@ mod tests {
     #[test]
     fn recorded_code_belongs_to_its_own_error_only() {
         record_codes_blocking(|| {
-            let error = ClientError::from_rejection(&denied("any wording", &[]));
+            let error = ClientError::from_rejection(&permission_denied_status("any wording", &[]));
             assert_eq!(
                 CodedError::from(ClientError::Refused("other".to_owned())).code,
                 ErrorCode::InvalidRequest

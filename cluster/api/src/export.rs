@@ -3,7 +3,7 @@
 use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
-use crate::services::history;
+use crate::services::new_history_client;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{AccountId, LedgerCode, RecordNumber};
@@ -67,7 +67,7 @@ impl Client {
         after: &str,
     ) -> Result<wire::ExportPage, ClientError> {
         let message = wire::ExportRequest { after: after.to_owned(), ..export_message(request) };
-        call!(self.call, history.export(message)).await
+        call!(self.call_with_retry, new_history_client.export(message)).await
     }
 }
 

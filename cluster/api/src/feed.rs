@@ -4,7 +4,7 @@
 use crate::client::{Client, is_retryable};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
-use crate::services::ledger;
+use crate::services::new_ledger_client;
 use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
@@ -97,9 +97,9 @@ impl Feed {
                     let request = &self.request;
                     let open_stream = |channel| {
                         let request = request.clone();
-                        async move { ledger(channel).feed(request).await }
+                        async move { new_ledger_client(channel).feed(request).await }
                     };
-                    none.insert(self.client.call(open_stream).await?)
+                    none.insert(self.client.call_with_retry(open_stream).await?)
                 }
             };
             match stream.message().await {

@@ -42,7 +42,7 @@ pub enum FindingCode {
     Other,
 }
 
-const NAMES: [(FindingCode, &str); 10] = [
+const FINDING_CODE_NAMES: [(FindingCode, &str); 10] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
     (FindingCode::PeerRejected, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
@@ -58,11 +58,11 @@ const NAMES: [(FindingCode, &str); 10] = [
 impl FindingCode {
     /// Returns the name under which the code appears in metadata and JSON.
     pub fn name(self) -> &'static str {
-        NAMES.iter().find(|(code, _)| *code == self).map_or("other", |(_, name)| *name)
+        FINDING_CODE_NAMES.iter().find(|(code, _)| *code == self).map_or("other", |(_, name)| *name)
     }
 
     fn from_name(name: &str) -> Self {
-        NAMES.iter().find(|(_, known)| *known == name).map_or(Self::Other, |(code, _)| *code)
+        FINDING_CODE_NAMES.iter().find(|(_, known)| *known == name).map_or(Self::Other, |(code, _)| *code)
     }
 }
 
@@ -103,7 +103,7 @@ impl Finding {
         })
     }
 
-    fn item(&self) -> String {
+    fn to_metadata_item(&self) -> String {
         let node = self.node.map(|node| format!(";node={node}")).unwrap_or_default();
         let shard = self.shard.map(|shard| format!(";shard={shard}")).unwrap_or_default();
         format!("{}{node}{shard}", self.code.name())
@@ -121,7 +121,7 @@ impl Finding {
 }
 
 fn write_items(metadata: &mut MetadataMap, findings: &[Finding]) {
-    let items: Vec<String> = findings.iter().take(ITEMS_MAX).map(Finding::item).collect();
+    let items: Vec<String> = findings.iter().take(ITEMS_MAX).map(Finding::to_metadata_item).collect();
     if !items.is_empty()
         && let Ok(value) = items.join(",").parse()
     {
@@ -153,11 +153,11 @@ pub fn cause_of(status: &Status) -> Option<Finding> {
 
 /// Returns the findings in the response to a verification.
 pub fn of_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
-    of_verification(response.get_ref(), read_items(response.metadata()).unwrap_or_default())
+    from_verify_reply(response.get_ref(), read_items(response.metadata()).unwrap_or_default())
 }
 
 /// Moves the items from a response's metadata next to its reply.
-pub(crate) fn with_items<T>(response: Response<T>) -> Response<(T, String)> {
+pub(crate) fn attach_metadata_items<T>(response: Response<T>) -> Response<(T, String)> {
     let items = read_items(response.metadata()).unwrap_or_default().to_owned();
     response.map(|reply| (reply, items))
 }
@@ -172,7 +172,7 @@ fn apply_items(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Fin
 }
 
 /// Returns the findings in `refusals`, followed by those in `refused`.
-pub(crate) fn of_health(reply: &wire::HealthReply, items: &str) -> Vec<Finding> {
+pub(crate) fn from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<Finding> {
     let refusals = reply.refusals.iter().map(|entry| {
         let mut groups = reply.groups.iter().map(|group| group.group);
         match groups.find(|group| compat_0_2_0_3::is_stopped_replica(entry, *group)) {
@@ -190,7 +190,7 @@ pub(crate) fn of_health(reply: &wire::HealthReply, items: &str) -> Vec<Finding> 
 }
 
 /// Returns the findings in `faults`, followed by those of each replica.
-pub(crate) fn of_verification(reply: &wire::VerifyReply, items: &str) -> Vec<Finding> {
+pub(crate) fn from_verify_reply(reply: &wire::VerifyReply, items: &str) -> Vec<Finding> {
     let shared = reply.faults.iter().map(|entry| {
         let is_clearing = compat_0_2_0_3::is_clearing_error(entry);
         let code = if is_clearing { FindingCode::ClearingUnbalanced } else { FindingCode::Other };
@@ -222,12 +222,12 @@ mod tests {
     fn codes_and_fields_do_not_depend_on_the_message() {
         for message in ["", "clearing account 7", "node 9, shard 9; any wording"] {
             let finding = |(code, _): &(FindingCode, &str)| Finding::new(*code, message.to_owned());
-            let mut sent: Vec<Finding> = NAMES.iter().map(finding).collect();
+            let mut sent: Vec<Finding> = FINDING_CODE_NAMES.iter().map(finding).collect();
             sent[2] = sent[2].clone().on_node(3).in_shard(0);
             let reply =
                 wire::VerifyReply { faults: vec![message.to_owned(); sent.len()], ..Default::default() };
-            let (reply, items) = with_items(response(reply, &sent)).into_inner();
-            assert_eq!(of_verification(&reply, &items), sent);
+            let (reply, items) = attach_metadata_items(response(reply, &sent)).into_inner();
+            assert_eq!(from_verify_reply(&reply, &items), sent);
         }
     }
 
@@ -240,7 +240,9 @@ mod tests {
             refused: vec!["node 3 was replaced".to_owned()],
             ..Default::default()
         };
-        let items = |sent: &str| of_health(&reply, sent).iter().map(Finding::item).collect::<Vec<_>>();
+        let items = |sent: &str| {
+            from_health_reply(&reply, sent).iter().map(Finding::to_metadata_item).collect::<Vec<_>>()
+        };
         assert_eq!(items(""), ["replica_stopped;node=2;shard=1", "other", "peer_rejected;node=3"]);
         assert_eq!(items("of_a_later_release;node=x;zone=a")[0], "other");
     }

@@ -62,7 +62,7 @@ pub mod wire {
 }
 
 /// Computes the FNV-1a hash.
-const fn hash(bytes: &[u8]) -> u64 {
+const fn fnv1a_hash(bytes: &[u8]) -> u64 {
     let (mut hash, mut index) = (0xcbf2_9ce4_8422_2325_u64, 0);
     while index < bytes.len() {
         hash = (hash ^ bytes[index] as u64).wrapping_mul(0x0100_0000_01b3);
@@ -72,7 +72,7 @@ const fn hash(bytes: &[u8]) -> u64 {
 }
 
 const _: () = assert!(
-    hash(include_bytes!("../proto/fen.proto")) == wire::MADE_FROM,
+    fnv1a_hash(include_bytes!("../proto/fen.proto")) == wire::MADE_FROM,
     "proto/fen.proto has changed: run `cargo xtask proto`"
 );
 

@@ -1,6 +1,6 @@
 //! Detects unresponsive nodes, distinguishing a hung node from a busy one, and describes connection errors.
 
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::token::AuthChannel;
 use crate::wire;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,12 +28,12 @@ pub(crate) struct FirstContact {
 }
 
 impl FirstContact {
-    pub(crate) fn within(timeout: Duration) -> Self {
+    pub(crate) fn with_timeout(timeout: Duration) -> Self {
         Self { timeout: Some(timeout), ..Self::default() }
     }
 
     /// Records a call's outcome. A status without a source error came from a node.
-    pub(crate) fn record<T>(&self, result: Option<&Result<T, Status>>) {
+    pub(crate) fn record_outcome<T>(&self, result: Option<&Result<T, Status>>) {
         let has_response = result.is_some_and(|result| match result {
             Ok(_) => true,
             Err(status) => std::error::Error::source(status).is_none(),
@@ -51,7 +51,9 @@ impl FirstContact {
             let deadline = (started + timeout).max(Instant::now() + ATTEMPT_TIMEOUT_MIN);
             let probe = async {
                 tokio::time::sleep(PROBE_TIMEOUT).await;
-                self.record(Some(&cluster(channel.clone()).status(wire::StatusRequest {}).await));
+                self.record_outcome(Some(
+                    &new_cluster_client(channel.clone()).status(wire::StatusRequest {}).await,
+                ));
                 std::future::pending::<()>().await;
             };
             let _elapsed = tokio::time::timeout_at(deadline, probe).await;
@@ -70,8 +72,8 @@ impl FirstContact {
 }
 
 /// Returns whether a node responds to a status probe. Any response counts, even an error.
-pub(crate) async fn responds(channel: AuthChannel, timeout: Duration) -> bool {
-    let mut node = cluster(channel);
+pub(crate) async fn responds_to_probe(channel: AuthChannel, timeout: Duration) -> bool {
+    let mut node = new_cluster_client(channel);
     tokio::time::timeout(timeout, node.status(wire::StatusRequest {})).await.is_ok()
 }
 
@@ -82,8 +84,8 @@ pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
     loop {
         tokio::time::sleep(HANG_PROBE_INTERVAL).await;
         let (is_alive, is_other_alive) = tokio::join!(
-            responds(channel.clone(), HANG_PROBE_INTERVAL),
-            responds(other.clone(), HANG_PROBE_INTERVAL)
+            responds_to_probe(channel.clone(), HANG_PROBE_INTERVAL),
+            responds_to_probe(other.clone(), HANG_PROBE_INTERVAL)
         );
         if !is_alive && is_other_alive {
             return;
@@ -92,7 +94,7 @@ pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
 }
 
 /// Formats a status with all its causes. See `tls_diagnosis.rs` for certificate errors.
-pub(crate) fn message(status: &Status) -> String {
+pub(crate) fn format_status_with_causes(status: &Status) -> String {
     let mut message = status.message().to_owned();
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {

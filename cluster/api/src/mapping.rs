@@ -104,7 +104,7 @@ impl<T: MessageField<M>, M> MessageField<Vec<M>> for Vec<T> {
 }
 
 /// Decodes a message field, prefixing any error with the field's name.
-pub(crate) fn field<T: MessageField<M>, M>(name: &str, wire_value: &M) -> Result<T, String> {
+pub(crate) fn decode_field<T: MessageField<M>, M>(name: &str, wire_value: &M) -> Result<T, String> {
     T::from_wire(wire_value).map_err(|reason| format!("{name} {reason}"))
 }
 
@@ -127,8 +127,8 @@ macro_rules! message_mappings {
 
             fn from_wire(message: &$crate::wire::$message) -> Result<Self, String> {
                 Ok(Self {
-                    $($field: $crate::mapping::field(stringify!($field), &message.$field)?,)+
-                    $($($own: $crate::mapping::field(stringify!($wire), &message.$wire)?,)+)?
+                    $($field: $crate::mapping::decode_field(stringify!($field), &message.$field)?,)+
+                    $($($own: $crate::mapping::decode_field(stringify!($wire), &message.$wire)?,)+)?
                     $(..$rest)?
                 })
             }

@@ -205,14 +205,16 @@ impl Network {
             }
             Query::Portfolio {} => QueryResponse::Portfolio(self.block_on(client.portfolio())?),
             Query::Products { ids } => {
-                let found = StoredProduct::parse_response(&self.execute_line(&StoredProduct::request(&ids))?);
+                let found = StoredProduct::parse_response(
+                    &self.execute_line(&StoredProduct::build_lookup_request(&ids))?,
+                );
                 QueryResponse::Products(found.ok_or(ClientError::Garbled("malformed report"))?)
             }
             Query::DayEnd {} => QueryResponse::DayEnd(self.block_on(client.day_end_status())?),
             Query::BeginOfDay { .. } => QueryResponse::BeginOfDay(None),
             Query::Digest {} => QueryResponse::Digest(None),
             Query::Batches { message_id } => {
-                QueryResponse::Batches(self.batches(&message_id.unwrap_or_default())?)
+                QueryResponse::Batches(self.fetch_all_batches(&message_id.unwrap_or_default())?)
             }
             Query::Standing { which } => {
                 QueryResponse::Standing(self.block_on(client.standing_instructions(which))?)
@@ -237,7 +239,10 @@ impl Network {
         })
     }
 
-    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::payment_files::BatchEntry>, ConnectionError> {
+    fn fetch_all_batches(
+        &self,
+        message_id: &str,
+    ) -> Result<Vec<fen_book::payment_files::BatchEntry>, ConnectionError> {
         let mut all = Vec::new();
         let mut after = 0;
         loop {
@@ -253,7 +258,7 @@ impl Network {
 
 impl Connection for Network {
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
-        let (sender, receiver) = ReplySender::pair();
+        let (sender, receiver) = ReplySender::new_pair();
         let is_small =
             matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
         let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
@@ -284,7 +289,7 @@ impl Connection for Network {
         Ok(self.block_on(with_code(self.client().execute(line)))?)
     }
 
-    fn shards(&self) -> Option<usize> {
+    fn shard_count(&self) -> Option<usize> {
         let mut cached = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
         let shards = cached.or_else(|| {
             let status = self.block_on(self.client().status()).ok()?;
@@ -351,7 +356,7 @@ struct ReplySender(ReplySlot);
 struct ReplyReceiver(ReplySlot);
 
 impl ReplySender {
-    fn pair() -> (Self, ReplyReceiver) {
+    fn new_pair() -> (Self, ReplyReceiver) {
         let slot = ReplySlot::default();
         (Self(Arc::clone(&slot)), ReplyReceiver(slot))
     }

@@ -19,7 +19,7 @@ const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
 /// The nodes that a client can send requests to.
-pub(crate) struct Nodes {
+pub(crate) struct NodePool {
     addresses: Vec<String>,
     channels: Vec<Channel>,
     preferred: usize,
@@ -32,14 +32,14 @@ pub(crate) struct Nodes {
     unreachable: BTreeMap<usize, Instant>,
 }
 
-impl Nodes {
+impl NodePool {
     /// Creates the set for these addresses. Each connection is opened on first use.
     pub(crate) fn from_addresses(
         addresses: &[String],
         security: Option<&ClientSecurity>,
     ) -> Result<Self, ClientError> {
         let channels =
-            addresses.iter().map(|address| channel(address, security)).collect::<Result<_, _>>()?;
+            addresses.iter().map(|address| create_channel(address, security)).collect::<Result<_, _>>()?;
         Ok(Self::new(addresses.to_vec(), channels))
     }
 
@@ -61,7 +61,7 @@ impl Nodes {
         self.addresses.get(self.preferred).cloned()
     }
 
-    pub(crate) fn choose(&mut self) -> (usize, Channel) {
+    pub(crate) fn preferred_channel(&mut self) -> (usize, Channel) {
         (self.preferred, self.channels[self.preferred].clone())
     }
 
@@ -107,12 +107,12 @@ impl Nodes {
         }
     }
 
-    pub(crate) fn prefer(&mut self, leader: &str, security: Option<&ClientSecurity>) {
+    pub(crate) fn prefer_leader(&mut self, leader: &str, security: Option<&ClientSecurity>) {
         if let Some(index) = self.addresses.iter().position(|address| address == leader) {
             if self.unreachable.get(&index).is_none_or(|since| since.elapsed() >= HINT_PAUSE) {
                 self.preferred = index;
             }
-        } else if let Ok(channel) = channel(leader, security) {
+        } else if let Ok(channel) = create_channel(leader, security) {
             self.addresses.push(leader.to_owned());
             self.channels.push(channel);
             self.preferred = self.channels.len() - 1;
@@ -120,7 +120,7 @@ impl Nodes {
     }
 }
 
-fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, ClientError> {
+fn create_channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, ClientError> {
     let setup_error = |error: &dyn std::fmt::Display| ClientError::Setup(format!("{address}: {error}"));
     let scheme = if security.is_some() { "https" } else { "http" };
     let mut endpoint =
@@ -152,15 +152,15 @@ mod tests {
     #[tokio::test]
     async fn hints_to_an_unreachable_leader_are_ignored_until_it_responds() {
         // Channels connect lazily, so nothing is sent to these addresses.
-        let mut nodes = Nodes::from_addresses(&["127.0.0.1:1".to_owned()], None).unwrap();
-        nodes.prefer("127.0.0.1:2", None);
-        assert_eq!(nodes.choose().0, 1);
+        let mut nodes = NodePool::from_addresses(&["127.0.0.1:1".to_owned()], None).unwrap();
+        nodes.prefer_leader("127.0.0.1:2", None);
+        assert_eq!(nodes.preferred_channel().0, 1);
         nodes.mark_unreachable(1);
         nodes.mark_failed(1);
-        nodes.prefer("127.0.0.1:2", None);
-        assert_eq!(nodes.choose().0, 0);
+        nodes.prefer_leader("127.0.0.1:2", None);
+        assert_eq!(nodes.preferred_channel().0, 0);
         nodes.record_response(1, None);
-        nodes.prefer("127.0.0.1:2", None);
-        assert_eq!(nodes.choose().0, 1);
+        nodes.prefer_leader("127.0.0.1:2", None);
+        assert_eq!(nodes.preferred_channel().0, 1);
     }
 }

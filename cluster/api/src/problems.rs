@@ -394,16 +394,16 @@ mod tests {
     use super::*;
     use crate::cluster_status::has_stopped;
 
-    fn group(number: u32, leader: u64) -> wire::GroupStatus {
+    fn sample_group_status(number: u32, leader: u64) -> wire::GroupStatus {
         wire::GroupStatus { group: number, leader, voters: vec![1, 2, 3], ..wire::GroupStatus::default() }
     }
 
-    fn health(node: u64, error: &str) -> wire::HealthReply {
+    fn sample_health_reply(node: u64, error: &str) -> wire::HealthReply {
         let groups = vec![wire::GroupHealth { group: 1, fault: error.to_owned(), time_ahead_ms: 0 }];
         wire::HealthReply { node, groups, ..wire::HealthReply::default() }
     }
 
-    fn descriptions(
+    fn problem_descriptions(
         groups: &[wire::GroupStatus],
         unresponsive: &[(u64, String)],
         healths: &[wire::HealthReply],
@@ -420,23 +420,41 @@ mod tests {
     #[test]
     fn codes_do_not_depend_on_the_reported_text() {
         let codes = |healths: Vec<wire::HealthReply>| -> Vec<&'static str> {
-            let status = ClusterStatus { groups: vec![group(1, 2)], healths, ..ClusterStatus::default() };
+            let status = ClusterStatus {
+                groups: vec![sample_group_status(1, 2)],
+                healths,
+                ..ClusterStatus::default()
+            };
             status.diagnoses().iter().map(|diagnosis| diagnosis.code).collect()
         };
-        assert_eq!(codes(vec![health(1, "any"), health(2, "")]), ["partial_partition"]);
-        assert_eq!(codes(vec![health(1, "any"), health(2, "other")]), ["cannot_commit"]);
+        assert_eq!(
+            codes(vec![sample_health_reply(1, "any"), sample_health_reply(2, "")]),
+            ["partial_partition"]
+        );
+        assert_eq!(
+            codes(vec![sample_health_reply(1, "any"), sample_health_reply(2, "other")]),
+            ["cannot_commit"]
+        );
     }
 
     #[test]
     fn shard_is_available_if_any_node_can_commit() {
-        let groups = [group(1, 2)];
-        assert!(descriptions(&groups, &[], &[health(1, ""), health(2, "")]).is_empty());
-        let found = descriptions(&groups, &[], &[health(1, "late"), health(2, "")]);
+        let groups = [sample_group_status(1, 2)];
+        assert!(
+            problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(2, "")])
+                .is_empty()
+        );
+        let found =
+            problem_descriptions(&groups, &[], &[sample_health_reply(1, "late"), sample_health_reply(2, "")]);
         assert_eq!(found, ["shard 1 can commit, but not requests sent through node 1: late"]);
-        let found = descriptions(&groups, &[], &[health(1, "no room"), health(2, "no room")]);
+        let found = problem_descriptions(
+            &groups,
+            &[],
+            &[sample_health_reply(1, "no room"), sample_health_reply(2, "no room")],
+        );
         assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
         assert!(
-            descriptions(&[group(1, 0)], &[], &[])[0].contains("it has no leader"),
+            problem_descriptions(&[sample_group_status(1, 0)], &[], &[])[0].contains("it has no leader"),
             "as reported by an earlier release"
         );
     }
@@ -444,10 +462,11 @@ mod tests {
     #[test]
     fn quorum_at_risk_is_reported_for_every_voter_count() {
         let at_risk = |voters: u64, unresponsive: u64| {
-            let group = wire::GroupStatus { voters: (1..=voters).collect(), ..group(1, voters) };
+            let group =
+                wire::GroupStatus { voters: (1..=voters).collect(), ..sample_group_status(1, voters) };
             let unresponsive: Vec<(u64, String)> =
                 (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
-            descriptions(&[group], &unresponsive, &[health(voters, "")])
+            problem_descriptions(&[group], &unresponsive, &[sample_health_reply(voters, "")])
                 .iter()
                 .any(|description| description.contains("one more node failure"))
         };
@@ -462,13 +481,17 @@ mod tests {
     #[test]
     fn rejected_node_is_not_reported_as_needing_a_restart() {
         let reason = "node 3 runs on an older copy of its disk: fen cluster replace-node --lost 3";
-        let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
+        let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..sample_health_reply(1, "") };
         let brief_reason = "node 3 runs on an older copy of its disk: so it says".to_owned();
-        let brief = wire::HealthReply { refused: vec![brief_reason], ..health(2, "") };
-        let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[brief, detailed]);
+        let brief = wire::HealthReply { refused: vec![brief_reason], ..sample_health_reply(2, "") };
+        let found = problem_descriptions(
+            &[sample_group_status(1, 1)],
+            &[(3, "nothing".to_owned())],
+            &[brief, detailed],
+        );
         assert_eq!(found, [reason, "shard 1: one more node failure will stop it"]);
-        let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
-        let found = descriptions(&[group(1, 1)], &[], &[detailed]);
+        let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..sample_health_reply(1, "") };
+        let found = problem_descriptions(&[sample_group_status(1, 1)], &[], &[detailed]);
         assert_eq!(
             found,
             [reason, "shard 1: one more node failure will stop it"],
@@ -479,22 +502,30 @@ mod tests {
     #[test]
     fn node_unreachable_from_leader_counts_as_lost() {
         let lags = vec![wire::Lag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
-        let groups = [wire::GroupStatus { lags, ..group(1, 1) }];
+        let groups = [wire::GroupStatus { lags, ..sample_group_status(1, 1) }];
         let at_risk = "shard 1: one more node failure will stop it";
-        let found = descriptions(&groups, &[], &[health(1, ""), health(3, "")]);
+        let found =
+            problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(3, "")]);
         assert_eq!(
             found,
             ["node 3 is running but not responding to node 1, so it receives no entries from it", at_risk]
         );
-        let found = descriptions(&groups, &[(3, "nothing".to_owned())], &[health(1, "")]);
+        let found =
+            problem_descriptions(&groups, &[(3, "nothing".to_owned())], &[sample_health_reply(1, "")]);
         assert_eq!(found, ["node 3 is not responding: nothing", at_risk]);
     }
 
     #[test]
     fn stopped_replica_counts_as_lost_only_for_its_group() {
-        let stopped =
-            wire::HealthReply { refusals: vec![format!("{}: why", has_stopped(1))], ..health(3, "") };
-        let found = descriptions(&[group(1, 1), group(10, 1)], &[], &[health(1, ""), stopped]);
+        let stopped = wire::HealthReply {
+            refusals: vec![format!("{}: why", has_stopped(1))],
+            ..sample_health_reply(3, "")
+        };
+        let found = problem_descriptions(
+            &[sample_group_status(1, 1), sample_group_status(10, 1)],
+            &[],
+            &[sample_health_reply(1, ""), stopped],
+        );
         assert_eq!(
             found,
             ["shard 1: one more node failure will stop it", "node 3: shard 1 has stopped there: why"]
@@ -508,10 +539,15 @@ mod tests {
             wire::HealthReply { node, groups, ..wire::HealthReply::default() }
         };
         assert!(
-            descriptions(&[group(1, 1)], &[], &[ahead(1, 900), ahead(2, 40_000)]).is_empty(),
+            problem_descriptions(&[sample_group_status(1, 1)], &[], &[ahead(1, 900), ahead(2, 40_000)])
+                .is_empty(),
             "the second node's clock is behind"
         );
-        let found = descriptions(&[group(1, 1)], &[], &[ahead(1, 3_600_000), ahead(2, 3_601_000)]);
+        let found = problem_descriptions(
+            &[sample_group_status(1, 1)],
+            &[],
+            &[ahead(1, 3_600_000), ahead(2, 3_601_000)],
+        );
         assert_eq!(found, ["shard 1: payment timestamps are 3,600 s ahead of the clock"]);
     }
 
@@ -520,11 +556,15 @@ mod tests {
         let archived = |node, behind_ms, error: &str| {
             let archive =
                 wire::ArchiveHealth { group: 1, behind_ms, fault: error.to_owned(), is_diverged: false };
-            wire::HealthReply { archives: vec![archive], ..health(node, "") }
+            wire::HealthReply { archives: vec![archive], ..sample_health_reply(node, "") }
         };
-        let groups = [group(1, 1)];
-        assert!(descriptions(&groups, &[], &[archived(1, 500_000, "x"), archived(2, 3_000, "")]).is_empty());
-        let found = descriptions(&groups, &[], &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")]);
+        let groups = [sample_group_status(1, 1)];
+        assert!(
+            problem_descriptions(&groups, &[], &[archived(1, 500_000, "x"), archived(2, 3_000, "")])
+                .is_empty()
+        );
+        let found =
+            problem_descriptions(&groups, &[], &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")]);
         assert_eq!(found, ["shard 1: its log archive is 500 s behind: no mount"]);
     }
 
@@ -536,9 +576,13 @@ mod tests {
             clock_ahead_ms: -3_600_000,
             certificate_days: Some(2),
             refusals: vec!["rejected by node 1: a different data directory".to_owned()],
-            ..health(2, "")
+            ..sample_health_reply(2, "")
         };
-        let found = descriptions(&[group(1, 1)], &[(3, "nothing".to_owned())], &[health(1, ""), degraded]);
+        let found = problem_descriptions(
+            &[sample_group_status(1, 1)],
+            &[(3, "nothing".to_owned())],
+            &[sample_health_reply(1, ""), degraded],
+        );
         assert_eq!(
             found,
             [

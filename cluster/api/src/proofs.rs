@@ -6,7 +6,7 @@
 use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
-use crate::services::history;
+use crate::services::new_history_client;
 use crate::wire;
 use fen_book::{BusinessDate, Timestamp, TransferId};
 use fen_ledger::LedgerTotals;
@@ -26,7 +26,7 @@ pub fn totals_message(ledger: u32, totals: &LedgerTotals) -> wire::LedgerTotals 
     wire::LedgerTotals { ledger, ..totals.to_wire() }
 }
 
-fn totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTotals)> {
+fn decode_ledger_totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTotals)> {
     Some((message.ledger, LedgerTotals::from_wire(message).ok()?))
 }
 
@@ -53,7 +53,7 @@ pub fn head(message: &wire::Head) -> Option<HistoryHead> {
         business_date: message.business_date.map(BusinessDate::new),
         clock: Timestamp::new(message.clock),
         books: books.map(|books| books.try_into().ok()).map_or(Some(None), |books| books.map(Some))?,
-        ledgers: message.ledgers.iter().map(totals).collect::<Option<_>>()?,
+        ledgers: message.ledgers.iter().map(decode_ledger_totals).collect::<Option<_>>()?,
     })
 }
 
@@ -67,15 +67,15 @@ pub fn path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
     hashes.iter().map(|bytes| hash(bytes)).collect()
 }
 
-const MALFORMED: ClientError = ClientError::Garbled("invalid hash, total or record");
+const MALFORMED_PROOF_ERROR: ClientError = ClientError::Garbled("invalid hash, total or record");
 
 impl Client {
     /// Returns the head that a digest records for one shard, or for all shards if `shard` is `0`.
     pub async fn heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
         let message = wire::HeadsRequest { shard, books };
-        let heads = call!(self.call, history.get_heads(message)).await?.heads;
+        let heads = call!(self.call_with_retry, new_history_client.get_heads(message)).await?.heads;
         let decode = |message: &wire::Head| Some((message.shard, head(message)?));
-        heads.iter().map(decode).collect::<Option<_>>().ok_or(MALFORMED)
+        heads.iter().map(decode).collect::<Option<_>>().ok_or(MALFORMED_PROOF_ERROR)
     }
 
     /// Returns a proof that a transfer is among the first `size` records of a shard.
@@ -121,7 +121,7 @@ impl Client {
         request: wire::InclusionRequest,
     ) -> Result<wire::InclusionReply, ClientError> {
         let message = wire::InclusionRequest { shard, transfer_id: Some(id_message(id)), size, ..request };
-        call!(self.call, history.prove_inclusion(message)).await
+        call!(self.call_with_retry, new_history_client.prove_inclusion(message)).await
     }
 
     /// Returns a proof that the first `older` records of a shard are a prefix of its first `newer` records.
@@ -132,7 +132,7 @@ impl Client {
         newer: u64,
     ) -> Result<wire::ConsistencyReply, ClientError> {
         let message = wire::ConsistencyRequest { shard, older, newer };
-        call!(self.call, history.prove_consistency(message)).await
+        call!(self.call_with_retry, new_history_client.prove_consistency(message)).await
     }
 }
 

@@ -1,25 +1,31 @@
 //! Client calls for the balancer, and for cancelling a split. They need behaviour version 6.
 
 use crate::client::{Client, ClientFuture, call};
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::wire;
 
 impl Client {
     /// Returns the placement of replicas and leaders, and the moves that would balance it.
     pub fn rebalance_plan(&self) -> ClientFuture<'_, wire::RebalancePlan> {
         let message = wire::RebalancePlanRequest {};
-        Box::pin(async move { call!(self.call, cluster.get_rebalance_plan(message)).await })
+        Box::pin(
+            async move { call!(self.call_with_retry, new_cluster_client.get_rebalance_plan(message)).await },
+        )
     }
 
     /// Runs, pauses or resumes the balancer. [`Client::plan`] reports the progress of a run.
     pub fn rebalance(&self, action: wire::RebalanceAction) -> ClientFuture<'_, ()> {
         let message = wire::RebalanceRequest { action: action.into() };
-        Box::pin(async move { call!(self.call, cluster.rebalance(message)).await.map(drop) })
+        Box::pin(
+            async move { call!(self.call_with_retry, new_cluster_client.rebalance(message)).await.map(drop) },
+        )
     }
 
     /// Cancels the split that is creating this shard. It is rejected once the split has taken effect.
     pub fn cancel_split(&self, shard: u32) -> ClientFuture<'_, ()> {
         let message = wire::CancelSplitRequest { shard };
-        Box::pin(async move { call!(self.call, cluster.cancel_split(message)).await.map(drop) })
+        Box::pin(async move {
+            call!(self.call_with_retry, new_cluster_client.cancel_split(message)).await.map(drop)
+        })
     }
 }

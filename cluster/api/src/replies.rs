@@ -29,27 +29,27 @@ pub fn pack(reply: &Reply) -> Bytes {
         Reply::Accounts(outcomes) => pack_outcomes(outcomes, CreateAccountStatus::number),
         Reply::Transfers(outcomes) => pack_outcomes(outcomes, CreateTransferStatus::number),
         Reply::Receipts(receipts) => {
-            encoded(&wire::Receipts { receipts: receipts.iter().map(receipt_message).collect() })
+            encode_message(&wire::Receipts { receipts: receipts.iter().map(receipt_message).collect() })
         }
         Reply::Openings(outcomes) => {
-            encoded(&wire::Openings { openings: outcomes.iter().map(opening_message).collect() })
+            encode_message(&wire::Openings { openings: outcomes.iter().map(opening_message).collect() })
         }
         Reply::Limits(outcomes) => {
-            results(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
+            encode_results(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
         }
         Reply::ChainEnds(outcomes) => {
-            encoded(&wire::ChainResults { results: outcomes.iter().map(chain_message).collect() })
+            encode_message(&wire::ChainResults { results: outcomes.iter().map(chain_message).collect() })
         }
-        Reply::Loans(reply) => loans(reply),
+        Reply::Loans(reply) => encode_loan_reply(reply),
         Reply::Agreements(outcomes) => {
-            results(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
+            encode_results(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
         }
         // Only an embedded ledger handles file registry commands, so no network request has this reply.
         Reply::Batch(_) | Reply::Done => Bytes::new(),
     }
 }
 
-fn encoded(message: &impl Message) -> Bytes {
+fn encode_message(message: &impl Message) -> Bytes {
     Bytes::from(message.encode_to_vec())
 }
 
@@ -65,7 +65,7 @@ fn pack_outcomes<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) ->
 /// Encodes outcomes as [`wire::Results`], which is also a valid [`wire::LoanReply`] to loan commands. Each
 /// result is encoded directly, because building a list with an allocated name per result would dominate the
 /// cost.
-fn results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'static str)) -> Bytes {
+fn encode_results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'static str)) -> Bytes {
     let mut bytes = BytesMut::with_capacity(outcomes.len() * WIRE_RESULT_BYTES);
     let mut entry = wire::Result::default();
     for Outcome { timestamp, status } in outcomes {
@@ -79,7 +79,7 @@ fn results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'s
     bytes.freeze()
 }
 
-fn result(timestamp: Timestamp, status: u16, name: &str) -> wire::Result {
+fn to_wire_result(timestamp: Timestamp, status: u16, name: &str) -> wire::Result {
     wire::Result { timestamp: timestamp.get(), status: u32::from(status), name: name.to_owned() }
 }
 
@@ -125,52 +125,56 @@ fn chain_message(chain_outcome: &ChainOutcome) -> wire::ChainResult {
     }
 }
 
-fn loans(reply: &LoanReply) -> Bytes {
+fn encode_loan_reply(reply: &LoanReply) -> Bytes {
     match reply {
         // Product rejections have names but no numbers.
         LoanReply::Product(outcome) => {
             let name = outcome.status.name();
             let number = u16::from(name != "created");
-            encoded(&wire::LoanReply {
-                results: vec![result(outcome.timestamp, number, name)],
+            encode_message(&wire::LoanReply {
+                results: vec![to_wire_result(outcome.timestamp, number, name)],
                 day_end: None,
             })
         }
         LoanReply::Orders(outcomes) => {
-            results(outcomes, |status: &LoanStatus| (status.number(), status.name()))
+            encode_results(outcomes, |status: &LoanStatus| (status.number(), status.name()))
         }
         LoanReply::DayEnd(step) => {
             let Outcome { timestamp, status } = step.outcome;
             let day_end = wire::DayEnd {
-                result: Some(result(timestamp, status.number(), status.name())),
+                result: Some(to_wire_result(timestamp, status.number(), status.name())),
                 business_date: step.business_date.get(),
                 loans: u64::from(step.loans),
                 is_done: step.is_done,
             };
-            encoded(&wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
+            encode_message(&wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
         }
     }
 }
 
-fn status<S>(number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<S> {
+fn decode_status<S>(number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<S> {
     u16::try_from(number).ok().and_then(from_number)
 }
 
-fn outcome<S>(timestamp: u64, number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<Outcome<S>> {
-    Some(Outcome { timestamp: Timestamp::new(timestamp), status: status(number, from_number)? })
+fn decode_outcome<S>(
+    timestamp: u64,
+    number: u32,
+    from_number: impl Fn(u16) -> Option<S>,
+) -> Option<Outcome<S>> {
+    Some(Outcome { timestamp: Timestamp::new(timestamp), status: decode_status(number, from_number)? })
 }
 
 /// Decodes a receipt. Returns `None` if this release does not know its status.
 pub fn receipt(message: &wire::Receipt) -> Option<Receipt> {
-    let outcome = outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
+    let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(Receipt { outcome, debit: message.debit.map(balances), credit: message.credit.map(balances) })
 }
 
 /// Decodes the result of an account opening. Returns `None` if this release does not know its statuses.
 pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
-    let account = status(message.status, CreateAccountStatus::from_number)?;
+    let account = decode_status(message.status, CreateAccountStatus::from_number)?;
     let transfer = match message.transfer_status {
-        Some(number) => Some(status(number, CreateTransferStatus::from_number)?),
+        Some(number) => Some(decode_status(number, CreateTransferStatus::from_number)?),
         None => None,
     };
     let status = OpeningStatus { account, transfer };
@@ -179,16 +183,18 @@ pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
 
 /// Decodes the result of a limit change. Returns `None` if this release does not know its status.
 pub fn limit(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
-    outcome(message.timestamp, message.status, SetLimitStatus::from_number)
+    decode_outcome(message.timestamp, message.status, SetLimitStatus::from_number)
 }
 
 /// Decodes the reply to a loan command. Returns `None` if it does not match the command or has a status that
 /// this release does not know.
 pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
     match command {
-        LoanCommand::PutProduct(_) => reply.results.first().and_then(product).map(LoanReply::Product),
+        LoanCommand::PutProduct(_) => {
+            reply.results.first().and_then(decode_product_outcome).map(LoanReply::Product)
+        }
         LoanCommand::Orders(orders) if orders.len() == reply.results.len() => {
-            reply.results.iter().map(loan).collect::<Option<_>>().map(LoanReply::Orders)
+            reply.results.iter().map(decode_loan_outcome).collect::<Option<_>>().map(LoanReply::Orders)
         }
         LoanCommand::Orders(_) => None,
         LoanCommand::DayEnd { .. } => reply.day_end.as_ref().and_then(day_end).map(LoanReply::DayEnd),
@@ -196,12 +202,12 @@ pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<Loan
 }
 
 /// Decodes the result of a loan event. Returns `None` if this release does not know its status.
-fn loan(message: &wire::Result) -> Option<Outcome<LoanStatus>> {
-    outcome(message.timestamp, message.status, LoanStatus::from_number)
+fn decode_loan_outcome(message: &wire::Result) -> Option<Outcome<LoanStatus>> {
+    decode_outcome(message.timestamp, message.status, LoanStatus::from_number)
 }
 
 /// Decodes the result of a product command. These statuses are sent by name.
-fn product(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
+fn decode_product_outcome(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
     let status = ProductStatus::from_name(&message.name)?;
     Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
 }
@@ -209,7 +215,7 @@ fn product(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
 /// Decodes the result of a day-end step.
 fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
     Some(DayEndReply {
-        outcome: loan(message.result.as_ref()?)?,
+        outcome: decode_loan_outcome(message.result.as_ref()?)?,
         is_done: message.is_done,
         business_date: BusinessDate::new(message.business_date),
         loans: u32::try_from(message.loans).unwrap_or(u32::MAX),
@@ -219,12 +225,12 @@ fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
 /// Decodes the result of a deposit product or deposit command. Returns `None` if this release does not know
 /// its status.
 pub fn deposit(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
-    outcome(message.timestamp, message.status, AgreementStatus::from_number)
+    decode_outcome(message.timestamp, message.status, AgreementStatus::from_number)
 }
 
 /// Decodes the result of a chain. Returns `None` if this release does not know its status.
 pub fn chain(message: &wire::ChainResult) -> Option<ChainOutcome> {
-    let outcome = outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
+    let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(ChainOutcome { outcome, members: message.members })
 }
 
@@ -262,7 +268,10 @@ mod tests {
             loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
         let decoded =
             wire::LoanReply::decode(pack(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone())))).unwrap();
-        assert_eq!(decoded.results.iter().map(loan).collect::<Option<Vec<_>>>(), Some(loan_outcomes));
+        assert_eq!(
+            decoded.results.iter().map(decode_loan_outcome).collect::<Option<Vec<_>>>(),
+            Some(loan_outcomes)
+        );
         assert!(
             decoded.results.iter().map(|result| &result.name).eq(["created", "exceeds_credits"]),
             "{decoded:?}"

@@ -5,8 +5,8 @@
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
-use crate::mapping::{MessageField, field, message_mappings};
-use crate::services::ledger;
+use crate::mapping::{MessageField, decode_field, message_mappings};
+use crate::services::new_ledger_client;
 use crate::wire;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
@@ -68,7 +68,7 @@ impl MessageField<wire::Funder> for (u128, Money) {
     }
 
     fn from_wire(message: &wire::Funder) -> Result<Self, String> {
-        Ok((field("id", &message.id)?, field("at_stake", &message.at_stake)?))
+        Ok((decode_field("id", &message.id)?, decode_field("at_stake", &message.at_stake)?))
     }
 }
 
@@ -196,22 +196,29 @@ impl Client {
         as_of: Option<BusinessDate>,
     ) -> Result<Vec<TrialBalanceLine>, ClientError> {
         let message = wire::GeneralLedgerRequest { as_of: as_of.map(BusinessDate::get) };
-        let lines: Option<_> =
-            call!(self.call, ledger.get_general_ledger(message)).await?.lines.iter().map(line).collect();
+        let lines: Option<_> = call!(self.call_with_retry, new_ledger_client.get_general_ledger(message))
+            .await?
+            .lines
+            .iter()
+            .map(line)
+            .collect();
         lines.ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 
     /// Returns the loan portfolio.
     pub async fn portfolio(&self) -> Result<Portfolio, ClientError> {
-        portfolio(&call!(self.call, ledger.get_portfolio(wire::PortfolioRequest {})).await?)
-            .ok_or(ClientError::Garbled("the portfolio is in the format of a different release"))
+        portfolio(
+            &call!(self.call_with_retry, new_ledger_client.get_portfolio(wire::PortfolioRequest {})).await?,
+        )
+        .ok_or(ClientError::Garbled("the portfolio is in the format of a different release"))
     }
 
     /// Returns the day-end status.
     pub async fn day_end_status(&self) -> Result<DayEndStatus, ClientError> {
-        let request =
-            |channel| async move { ledger(channel).get_day_end_status(wire::DayEndStatusRequest {}).await };
-        Ok(day_end(&self.call(request).await?))
+        let request = |channel| async move {
+            new_ledger_client(channel).get_day_end_status(wire::DayEndStatusRequest {}).await
+        };
+        Ok(day_end(&self.call_with_retry(request).await?))
     }
 }
 
@@ -219,7 +226,7 @@ impl Client {
 mod tests {
     use super::*;
 
-    fn product_of(id: u128, principal: i128) -> ProductPortfolio {
+    fn sample_product_portfolio(id: u128, principal: i128) -> ProductPortfolio {
         let part = Slice { loans: 1, principal: Money::new(principal), provision: Money::new(1) };
         ProductPortfolio {
             product_id: id,
@@ -236,10 +243,13 @@ mod tests {
     #[test]
     fn portfolio_round_trips_and_merges_across_shards() {
         let portfolio_of = |as_of, products| Portfolio { as_of: Some(BusinessDate::new(as_of)), products };
-        let one = portfolio_of(9, vec![product_of(1, 100), product_of(2, 5)]);
+        let one = portfolio_of(9, vec![sample_product_portfolio(1, 100), sample_product_portfolio(2, 5)]);
         assert_eq!(portfolio(&portfolio_message(&one)), Some(one.clone()));
         let mut sum = one;
-        include_portfolio(&mut sum, portfolio_of(8, vec![product_of(3, 1), product_of(1, 40)]));
+        include_portfolio(
+            &mut sum,
+            portfolio_of(8, vec![sample_product_portfolio(3, 1), sample_product_portfolio(1, 40)]),
+        );
         assert_eq!(sum.as_of, Some(BusinessDate::new(8)));
         assert_eq!(sum.products.len(), 3);
         let first = &sum.products[0];

@@ -75,7 +75,7 @@ fn repeated_tails<E: ChainEvent>(events: &[E], outcomes: &[Outcome<E::Status>]) 
 
 /// Corrects `outcomes`, which has one entry for each of `events`. `look_up` returns the stored record of each
 /// event that it is given.
-pub(crate) async fn correct<E, F>(
+pub(crate) async fn correct_retried_outcomes<E, F>(
     events: &[E],
     outcomes: &mut [Outcome<E::Status>],
     look_up: impl FnOnce(Vec<E>) -> F,

@@ -2,8 +2,8 @@
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
-use crate::mapping::{MessageField, field, message_mappings};
-use crate::services::history;
+use crate::mapping::{MessageField, decode_field, message_mappings};
+use crate::services::new_history_client;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{Account, Code, LedgerCode, TimeoutSeconds};
@@ -93,11 +93,11 @@ impl<T: RangeNumber> MessageField<Option<wire::Range>> for Bounds<T> {
     }
 }
 
-fn direction(newest_first: bool) -> Direction {
+fn sort_direction(newest_first: bool) -> Direction {
     if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 
-fn limit(limit: u32) -> u32 {
+fn effective_limit(limit: u32) -> u32 {
     if limit == 0 { FOUND_MAX } else { limit.min(FOUND_MAX) }
 }
 
@@ -118,7 +118,7 @@ pub fn transfer_search_message(
 
 /// Converts a message to a transfer search and, separately, its period.
 pub fn transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
-    let (direction, limit) = (direction(message.newest_first), limit(message.limit));
+    let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
     let search = TransferSearch { direction, limit, ..TransferSearch::from_wire(message)? };
     Ok((search, period(message.period.as_ref())))
 }
@@ -136,7 +136,7 @@ pub fn account_search_message(search: &AccountSearch, period: &Period, after: &s
 
 /// Converts a message to an account search and, separately, its period.
 pub fn account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
-    let (direction, limit) = (direction(message.newest_first), limit(message.limit));
+    let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
     let search = AccountSearch { direction, limit, ..AccountSearch::from_wire(message)? };
     Ok((search, period(message.period.as_ref())))
 }
@@ -155,9 +155,9 @@ pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
 /// Converts a message to a turnover request.
 pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
     Ok(TurnoverQuery {
-        account_id: field("account_id", &message.account_id)?,
+        account_id: decode_field("account_id", &message.account_id)?,
         ledger: message.ledger,
-        code: field("code", &message.code)?,
+        code: decode_field("code", &message.code)?,
         period: period(message.period.as_ref()),
         split: if message.by_day { Split::Days } else { Split::Whole },
     })
@@ -187,7 +187,7 @@ impl Client {
         after: &str,
     ) -> Result<(FoundTransfers, Option<String>), ClientError> {
         let message = transfer_search_message(search, period, after);
-        let found = call!(self.call, history.search_transfers(message)).await?;
+        let found = call!(self.call_with_retry, new_history_client.search_transfers(message)).await?;
         let transfers: Result<_, String> = found.transfers.iter().map(records::transfer).collect();
         let transfers = transfers.map_err(|_| ClientError::Garbled("a transfer record is invalid"))?;
         let errors = found.faults.into_iter().map(Arc::from).collect();
@@ -202,7 +202,7 @@ impl Client {
         after: &str,
     ) -> Result<(Vec<Account>, Option<String>), ClientError> {
         let message = account_search_message(search, period, after);
-        let found = call!(self.call, history.search_accounts(message)).await?;
+        let found = call!(self.call_with_retry, new_history_client.search_accounts(message)).await?;
         let accounts: Result<_, String> = found.accounts.iter().map(records::account).collect();
         let accounts = accounts.map_err(|_| ClientError::Garbled("an account record is invalid"))?;
         Ok((accounts, next(found.next)))
@@ -211,7 +211,7 @@ impl Client {
     /// Returns totals and counts over all shards, by ledger and code.
     pub async fn turnover(&self, request: &TurnoverQuery) -> Result<Turnovers, ClientError> {
         let message = turnover_message(request);
-        turnovers(&call!(self.call, history.get_turnover(message)).await?)
+        turnovers(&call!(self.call_with_retry, new_history_client.get_turnover(message)).await?)
             .ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 }

@@ -1,7 +1,7 @@
 //! Client calls for two-site deployments.
 
 use crate::client::ClientFuture;
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::{Client, ClientError, MESSAGE_BYTES_MAX, wire};
 use tonic::Request;
 use tonic::metadata::MetadataValue;
@@ -43,9 +43,9 @@ impl Client {
         Box::pin(async move {
             let request = |channel| {
                 let message = promote_request(&site, accept_data_loss);
-                async move { cluster(channel).promote(message).await }
+                async move { new_cluster_client(channel).promote(message).await }
             };
-            self.call(request).await.map(drop)
+            self.call_with_retry(request).await.map(drop)
         })
     }
 
@@ -56,9 +56,9 @@ impl Client {
         Box::pin(async move {
             let request = |channel| {
                 let message = message.clone();
-                async move { cluster(channel).fence(message).await }
+                async move { new_cluster_client(channel).fence(message).await }
             };
-            self.call(request).await.map(drop)
+            self.call_with_retry(request).await.map(drop)
         })
     }
 
@@ -66,8 +66,13 @@ impl Client {
     pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientError> {
         let request = |channel| {
             let message = wire::LostRequest { from: from.to_owned() };
-            async move { cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).list_lost(message).await }
+            async move {
+                new_cluster_client(channel)
+                    .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                    .list_lost(message)
+                    .await
+            }
         };
-        self.call(request).await
+        self.call_with_retry(request).await
     }
 }

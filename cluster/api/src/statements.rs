@@ -2,8 +2,8 @@
 
 use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
-use crate::mapping::{MessageField as _, field, message_mappings};
-use crate::services::ledger;
+use crate::mapping::{MessageField as _, decode_field, message_mappings};
+use crate::services::new_ledger_client;
 use crate::{records, replies, wire};
 use fen_book::{AccountId, BusinessDate, Timestamp, Transfer};
 use fen_ledger::statement::LINES_MAX;
@@ -46,7 +46,7 @@ pub fn period(message: Option<&wire::Period>) -> Period {
     }
 }
 
-fn direction(newest_first: bool) -> Direction {
+fn sort_direction(newest_first: bool) -> Direction {
     if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 
@@ -61,7 +61,7 @@ pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuer
     StatementQuery {
         account_id: AccountId::new(records::wide(message.account_id)),
         period: period(message.period.as_ref()),
-        direction: direction(message.newest_first),
+        direction: sort_direction(message.newest_first),
         after: None,
         limit: line_limit(message.limit),
     }
@@ -104,17 +104,17 @@ pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<
         account: records::account(account)?,
         opening: message.opening.map(replies::balances),
         closing: message.closing.map(replies::balances),
-        lines: field("lines", &message.lines)?,
+        lines: decode_field("lines", &message.lines)?,
         // A cluster's cursor may cover several shards, so it is opaque text outside the gateway.
         next: None,
-        faults: field("faults", &message.faults)?,
+        faults: decode_field("faults", &message.faults)?,
     };
     Ok(Some((statement, Some(message.next.clone()).filter(|next| !next.is_empty()))))
 }
 
 /// Converts a message to the parameters of a loan statement request.
 pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
-    (records::wide(message.loan_id), direction(message.newest_first), line_limit(message.limit))
+    (records::wide(message.loan_id), sort_direction(message.newest_first), line_limit(message.limit))
 }
 
 /// Converts a message to a loan's postings.
@@ -132,7 +132,7 @@ impl Client {
         after: &str,
     ) -> Result<Option<(Statement, Option<String>)>, ClientError> {
         let message = statement_request(request, after);
-        statement(&call!(self.call, ledger.get_statement(message)).await?)
+        statement(&call!(self.call_with_retry, new_ledger_client.get_statement(message)).await?)
             .map_err(|_| ClientError::Garbled("a statement entry is invalid"))
     }
 
@@ -148,7 +148,7 @@ impl Client {
             newest_first: direction.is_reversed(),
             limit,
         };
-        loan_postings(&call!(self.call, ledger.get_loan_statement(message)).await?)
+        loan_postings(&call!(self.call_with_retry, new_ledger_client.get_loan_statement(message)).await?)
             .map_err(|_| ClientError::Garbled("a transfer record is invalid"))
     }
 }

@@ -1,6 +1,6 @@
 //! Payer-supplied text from payment files, stored on every node of a cluster in chunks, by file key.
 
-use crate::batches::batches;
+use crate::batches::new_batches_client;
 use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::records::{halves, wide};
@@ -16,7 +16,7 @@ pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 impl Client {
     /// Stores a chunk on every node. The response lists each node that failed, with the reason.
     pub async fn store_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
-        call!(self.call, batches.keep_texts(*chunk)).await
+        call!(self.call_with_retry, new_batches_client.keep_texts(*chunk)).await
     }
 
     /// Reads `length` bytes of a file's texts from `offset`, and returns them with the total size. The size
@@ -28,7 +28,7 @@ impl Client {
         length: u64,
     ) -> Result<(Vec<u8>, u64), ClientError> {
         let query = wire::TextsQuery { key: halves(key), of_loans: false, offset, length };
-        let chunk = call!(self.call, batches.read_texts(query)).await?;
+        let chunk = call!(self.call_with_retry, new_batches_client.read_texts(query)).await?;
         Ok((chunk.content, chunk.size))
     }
 
@@ -38,7 +38,7 @@ impl Client {
         loop {
             let after = keys.last().copied().unwrap_or_default();
             let query = wire::TextsQuery { key: halves(after), of_loans: loans_only, offset: 0, length: 0 };
-            let page = call!(self.call, batches.list_texts(query)).await?;
+            let page = call!(self.call_with_retry, new_batches_client.list_texts(query)).await?;
             if page.ids.is_empty() {
                 return Ok(keys);
             }
@@ -53,7 +53,7 @@ impl Client {
         (offset, length): (u64, u64),
     ) -> Result<wire::TextsNodes, ClientError> {
         let query = wire::TextsQuery { key: halves(key), of_loans: false, offset, length };
-        call!(self.call, batches.erase_texts(query)).await
+        call!(self.call_with_retry, new_batches_client.erase_texts(query)).await
     }
 }
 

@@ -19,21 +19,21 @@ use tokio_rustls::rustls::{
 /// How long to wait for the node to accept or reject the client.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The HTTP/2 connection preface.
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The first byte of a TLS alert record.
-const ALERT: u8 = 21;
+const TLS_ALERT_RECORD_TYPE: u8 = 21;
 
 /// Returns why the node rejects this client, or the client rejects the node. Returns `None` if neither does
 /// or the node is unreachable.
 pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Option<String> {
-    let (connector, name) = connector(security)?;
+    let (connector, name) = build_tls_connector(security)?;
     let probe = async {
         let stream = TcpStream::connect(address).await.ok()?;
         let tls_error = match connector.connect(name, stream).await {
             Ok(mut tls) => tls.read_u8().await.err(),
             Err(error) => Some(error),
         };
-        tls_error.and_then(|error| message(&error))
+        tls_error.and_then(|error| explain_tls_error(&error))
     };
     tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()?
 }
@@ -42,14 +42,15 @@ pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Op
 pub(crate) async fn detect_tls_required(address: &str) -> Option<String> {
     let probe = async {
         let mut stream = TcpStream::connect(address).await.ok()?;
-        stream.write_all(PREFACE).await.ok()?;
+        stream.write_all(HTTP2_PREFACE).await.ok()?;
         stream.read_u8().await.ok()
     };
     let first = tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()??;
-    (first == ALERT).then(|| "the node requires TLS certificates, but none were specified".to_owned())
+    (first == TLS_ALERT_RECORD_TYPE)
+        .then(|| "the node requires TLS certificates, but none were specified".to_owned())
 }
 
-fn connector(security: &ClientSecurity) -> Option<(TlsConnector, ServerName<'static>)> {
+fn build_tls_connector(security: &ClientSecurity) -> Option<(TlsConnector, ServerName<'static>)> {
     let mut roots = RootCertStore::empty();
     let ca_certificates = CertificateDer::pem_slice_iter(security.authority.as_bytes());
     roots.add_parsable_certificates(ca_certificates.filter_map(Result::ok));
@@ -69,7 +70,7 @@ fn connector(security: &ClientSecurity) -> Option<(TlsConnector, ServerName<'sta
     clippy::wildcard_enum_match_arm,
     reason = "the library may add variants; only these can be fixed by the user"
 )]
-fn message(error: &io::Error) -> Option<String> {
+fn explain_tls_error(error: &io::Error) -> Option<String> {
     let reason = error.get_ref()?.downcast_ref::<Error>()?;
     let message = match reason {
         Error::InvalidMessage(_) => "the node does not use TLS: omit the certificates",

@@ -46,7 +46,7 @@ fn is_token(text: &str) -> bool {
     text.split('.').count() == 3 && text.split('.').all(is_part)
 }
 
-fn header(text: &str) -> Option<HeaderValue> {
+fn build_bearer_header(text: &str) -> Option<HeaderValue> {
     let mut header = HeaderValue::try_from(format!("Bearer {}", text.trim())).ok()?;
     header.set_sensitive(true);
     is_token(text.trim()).then_some(header)
@@ -54,7 +54,7 @@ fn header(text: &str) -> Option<HeaderValue> {
 
 fn read(file: &Path) -> Result<HeaderValue, String> {
     let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
-    header(&text).ok_or_else(|| {
+    build_bearer_header(&text).ok_or_else(|| {
         format!("{}: the file does not contain a token (three parts separated by dots)", file.display())
     })
 }
@@ -65,7 +65,8 @@ impl Token {
     /// # Errors
     /// Returns an error if the text is not a token.
     pub fn new(text: &str) -> Result<Self, String> {
-        let header = header(text).ok_or("not a token: expected three parts separated by dots")?;
+        let header =
+            build_bearer_header(text).ok_or("not a token: expected three parts separated by dots")?;
         Ok(Self(Arc::new(Mutex::new(TokenState { header, file: None }))))
     }
 
@@ -94,7 +95,7 @@ impl Token {
         token.map(Some).map_err(|reason| format!("{TOKEN_VARIABLE}: {reason}"))
     }
 
-    fn header(&self) -> HeaderValue {
+    fn current_bearer_header(&self) -> HeaderValue {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((file, read_at)) = state.file.take() {
             if read_at.elapsed() < RELOAD_INTERVAL {
@@ -155,7 +156,7 @@ impl Service<Request<Body>> for AuthChannel {
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         if let Some(token) = &self.token {
-            request.headers_mut().insert(AUTHORIZATION, token.header());
+            request.headers_mut().insert(AUTHORIZATION, token.current_bearer_header());
         }
         if let Some(reason) = &self.reason {
             request.headers_mut().insert(REASON_KEY, reason.clone());
@@ -179,8 +180,8 @@ mod tests {
     #[test]
     fn tokens_are_distinguished_from_paths_and_never_printed() {
         let token = Token::new(" eyJh.eyJz.c2ln_-\n").unwrap();
-        assert_eq!(token.header().to_str().unwrap(), "Bearer eyJh.eyJz.c2ln_-");
-        assert_eq!(format!("{token:?} {:?}", token.header()), "Token Sensitive");
+        assert_eq!(token.current_bearer_header().to_str().unwrap(), "Bearer eyJh.eyJz.c2ln_-");
+        assert_eq!(format!("{token:?} {:?}", token.current_bearer_header()), "Token Sensitive");
         for invalid in ["", "a.b", "a.b.c.d", "a..c", "a b.c.d", "token.txt"] {
             assert!(Token::new(invalid).is_err(), "{invalid}");
         }

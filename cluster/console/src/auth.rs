@@ -7,16 +7,19 @@
 //! **CSRF protection.** Cookies are `SameSite=Strict`, requests that the browser marks as cross-site are
 //! rejected, and a form is accepted only with a token derived from a cookie's secret and the logged-in user.
 
-use crate::cookies::{FLASH_COOKIE, append_name_suffix, cookie, hex, name_suffix, set_cookie, unhex};
+use crate::cookies::{
+    FLASH_COOKIE, append_name_suffix, decode_hex_text, encode_hex, name_suffix, read_request_cookie,
+    set_cookie,
+};
 use crate::error::Error;
 use crate::host::{Credential, User};
 use crate::i18n::{MessageCatalog, fill, with_language};
 use crate::layout;
-use crate::logins::{Holder, Login, LoginState, Logins};
+use crate::logins::{Login, LoginHolder, LoginState, LoginStore};
 use crate::names;
 use crate::posted::PostedForm;
 use crate::route::{get, post};
-use crate::session::{Session, Site};
+use crate::session::{ConsoleState, Session};
 use crate::staff::reason_form;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
@@ -31,7 +34,7 @@ use uuid::Uuid;
 
 /// The cookie with the secret from which form tokens are derived.
 const SEED_COOKIE: &str = "fen_seed";
-/// The login cookie: `link.` followed by a value that [`Logins`] knows, or `token.` followed by a bearer
+/// The login cookie: `link.` followed by a value that [`LoginStore`] knows, or `token.` followed by a bearer
 /// token.
 const LOGIN_COOKIE: &str = "fen_login";
 /// The cookie for a manually selected language.
@@ -44,49 +47,49 @@ const LINKS_MAX: usize = 4;
 /// Maximum size of a form that is preserved while the user logs in again. Too small for payment files.
 const PRESERVED_FORM_BYTES_MAX: usize = 64 << 10;
 /// The Content Security Policy: no external resources and no inline scripts.
-const CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
+const CONTENT_SECURITY_POLICY_VALUE: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Returns the link logins that a browser presents: first this address's, then those for other ports on the
 /// same machine, as when tunnels lead to several nodes.
-fn links(headers: &HeaderMap) -> Vec<&str> {
+fn link_login_secrets(headers: &HeaderMap) -> Vec<&str> {
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     let others = pairs.filter(|(name, _)| name.starts_with(LOGIN_COOKIE)).map(|(_, value)| value);
-    let links = cookie(headers, LOGIN_COOKIE).into_iter().chain(others);
+    let links = read_request_cookie(headers, LOGIN_COOKIE).into_iter().chain(others);
     links.filter_map(|login| login.strip_prefix("link.")).take(LINKS_MAX).collect()
 }
 
 /// Returns the bearer token forwarded by the bank's single sign-on proxy.
-fn bearer(headers: &HeaderMap) -> Option<&str> {
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (kind, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     kind.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 /// Returns the token stored in the browser's login cookie.
 fn cookie_token(headers: &HeaderMap) -> Option<&str> {
-    cookie(headers, LOGIN_COOKIE)?.strip_prefix("token.")
+    read_request_cookie(headers, LOGIN_COOKIE)?.strip_prefix("token.")
 }
 
-impl Holder {
-    fn proof(&self) -> Credential<'_> {
+impl LoginHolder {
+    fn credential(&self) -> Credential<'_> {
         Credential::Link { principal: &self.principal, certificate: self.certificate.as_deref() }
     }
 }
 
-impl Site {
+impl ConsoleState {
     /// Authenticates the caller by a forwarded token, then the browser's cookies, then the connection.
     fn authenticate(&self, request: &Request) -> Result<User, String> {
         let (headers, connection) = (request.headers(), request.extensions());
-        if let Some(token) = bearer(headers).filter(|_| self.host.accepts_tokens()) {
+        if let Some(token) = bearer_token(headers).filter(|_| self.host.accepts_tokens()) {
             return self.host.authenticate(connection, Credential::Token(token));
         }
         if let Some(token) = cookie_token(headers) {
             return self.host.authenticate(connection, Credential::Token(token));
         }
-        for link in links(headers) {
-            if let LoginState::Active(holder) = self.logins.state_of(link) {
-                return self.host.authenticate(connection, holder.proof());
+        for link in link_login_secrets(headers) {
+            if let LoginState::Active(holder) = self.logins.login_state(link) {
+                return self.host.authenticate(connection, holder.credential());
             }
         }
         self.host.authenticate(connection, Credential::Connection)
@@ -94,12 +97,12 @@ impl Site {
 
     /// Queries the other nodes for a login that this node does not know, because it may have restarted since.
     async fn find_login(&self, headers: &HeaderMap) {
-        let links = links(headers);
-        if links.iter().any(|link| matches!(self.logins.state_of(link), LoginState::Active(_))) {
+        let links = link_login_secrets(headers);
+        if links.iter().any(|link| matches!(self.logins.login_state(link), LoginState::Active(_))) {
             return;
         }
-        for link in links.into_iter().filter(|link| self.logins.state_of(link) == LoginState::Unknown) {
-            match self.host.find_login(Logins::hash_of(link)).await {
+        for link in links.into_iter().filter(|link| self.logins.login_state(link) == LoginState::Unknown) {
+            match self.host.find_login(LoginStore::session_hash(link)).await {
                 Some(login) => self.logins.apply_replicated(&login),
                 None => self.logins.mark_unknown(link),
             }
@@ -121,32 +124,40 @@ fn is_cross_site(request: &Request) -> bool {
 
 /// Middleware that determines the language and the caller before each page, and sets the security headers
 /// afterwards.
-pub(crate) async fn auth_middleware(site: State<Site>, request: Request, next: Next) -> Response {
+pub(crate) async fn auth_middleware(site: State<ConsoleState>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let accepted = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
-    let words = MessageCatalog::negotiate(cookie(headers, LANGUAGE_COOKIE).or(accepted).unwrap_or_default());
+    let words = MessageCatalog::negotiate(
+        read_request_cookie(headers, LANGUAGE_COOKIE).or(accepted).unwrap_or_default(),
+    );
     with_language(words, authenticate_and_run(site, request, next)).await
 }
 
-async fn authenticate_and_run(State(site): State<Site>, mut request: Request, next: Next) -> Response {
+async fn authenticate_and_run(
+    State(site): State<ConsoleState>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let (is_secure, cookie_suffix) = (site.host.is_secure(), name_suffix(request.headers()));
-    let (seed, is_new): (Arc<str>, bool) = match cookie(request.headers(), SEED_COOKIE) {
+    let (seed, is_new): (Arc<str>, bool) = match read_request_cookie(request.headers(), SEED_COOKIE) {
         Some(seed) => (Arc::from(seed), false),
         None => (Arc::from(Uuid::new_v4().simple().to_string()), true),
     };
-    let flash = cookie(request.headers(), FLASH_COOKIE).and_then(unhex);
+    let flash = read_request_cookie(request.headers(), FLASH_COOKIE).and_then(decode_hex_text);
     let path = request.uri().path().to_owned();
     let is_login = path.starts_with("/console/login");
     site.find_login(request.headers()).await;
-    if let Some(token) = bearer(request.headers()).or_else(|| cookie_token(request.headers())) {
+    if let Some(token) = bearer_token(request.headers()).or_else(|| cookie_token(request.headers())) {
         site.host.refresh_keys(token).await;
     }
     let auth_result = site.authenticate(&request);
     let mut response = match auth_result {
         _any if is_cross_site(&request) => Error::invalid_form_token().into_response(),
-        Err(reason) if !is_login => require_login(&site, request, &Seed(seed.clone()), &reason).await,
+        Err(reason) if !is_login => {
+            require_login(&site, request, &FormTokenSeed(seed.clone()), &reason).await
+        }
         Err(_) => {
-            request.extensions_mut().insert(Seed(seed.clone()));
+            request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             next.run(request).await
         }
         Ok(User { principal: who, permissions: may, books, customers, cluster }) => {
@@ -169,11 +180,11 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
                 path,
                 messages: MessageCatalog::current(),
             };
-            request.extensions_mut().insert(Seed(seed.clone()));
+            request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             request.extensions_mut().insert(session.clone());
-            let settings = site.settings.get(site.host.files_directory()).await;
-            let response = settings.scope(fen_api::error::record_codes(next.run(request))).await;
-            names::fill(&session, wrap_error_page(&session, response)).await
+            let settings = site.settings.get_or_load(site.host.files_directory()).await;
+            let response = settings.run_as_current(fen_api::error::record_codes(next.run(request))).await;
+            names::insert_customer_names(&session, wrap_error_page(&session, response)).await
         }
     };
     if is_new {
@@ -193,18 +204,18 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
 
 /// A browser's secret for form tokens. Logging in or out does not change it.
 #[derive(Clone)]
-pub(crate) struct Seed(Arc<str>);
+pub(crate) struct FormTokenSeed(Arc<str>);
 
-impl Seed {
+impl FormTokenSeed {
     /// Returns the token for the login form, which is the only form sent before login.
-    fn token(&self) -> String {
-        hex(&Sha256::digest(&*self.0)[..16])
+    fn login_form_token(&self) -> String {
+        encode_hex(&Sha256::digest(&*self.0)[..16])
     }
 }
 
 fn set_security_headers(headers: &mut HeaderMap) {
     let mut set = |name, value| drop(headers.insert(name, HeaderValue::from_static(value)));
-    set(header::CONTENT_SECURITY_POLICY, CSP);
+    set(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY_VALUE);
     set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     // Not `no-referrer`, because browsers would then hide a form's origin.
     set(header::REFERRER_POLICY, "same-origin");
@@ -227,30 +238,35 @@ fn error_page(session: &Session, error: &Error) -> Markup {
             p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
             (reason_form(session, id))
         };
-        return layout::page(session, words.errors.awaiting_approval_title, &body);
+        return layout::render_page(session, words.errors.awaiting_approval_title, &body);
     }
     let body = html! {
         p.message.bad role="alert" { (error.message()) }
-        p { (error.help(&words.errors)) }
+        p { (error.remedy_text(&words.errors)) }
         @if !error.detail().is_empty() { p.quiet { (error.detail()) } }
         p { a href="/console/" { (words.frame.home) } }
     };
     let title = if error.is_not_found() { words.errors.not_found } else { words.errors.title };
-    layout::page(session, title, &body)
+    layout::render_page(session, title, &body)
 }
 
 /// Sends an unauthenticated user to log in. A form that they just submitted, for example after their login
 /// expired, can be resent afterwards.
-async fn require_login(site: &Site, mut request: Request, seed: &Seed, reason: &str) -> Response {
+async fn require_login(
+    site: &ConsoleState,
+    mut request: Request,
+    seed: &FormTokenSeed,
+    reason: &str,
+) -> Response {
     if *request.method() == Method::GET {
         return Redirect::to("/console/login").into_response();
     }
     let action = request.uri().path().to_owned();
     // Limit how much an unauthenticated client can make the node read.
     DefaultBodyLimit::max(PRESERVED_FORM_BYTES_MAX).apply(&mut request);
-    let fields = PostedForm::fields(request).await.unwrap_or_default();
+    let fields = PostedForm::parse_unverified_fields(request).await.unwrap_or_default();
     let page = if fields.is_empty() || action == "/console/logout" {
-        login_page(site, &seed.token(), Some(reason))
+        login_page(site, &seed.login_form_token(), Some(reason))
     } else {
         resubmit_page(&action, &fields)
     };
@@ -264,7 +280,7 @@ fn resubmit_page(action: &str, fields: &[(String, String)]) -> Markup {
     html! {
         (DOCTYPE)
         html lang=(words.language.tag()) {
-            (layout::head(words.frame.logged_out))
+            (layout::render_html_head(words.frame.logged_out))
             body { main #main {
                 h1 { (words.frame.logged_out) }
                 p.message.careful role="alert" { (words.frame.logged_out_help) }
@@ -278,21 +294,21 @@ fn resubmit_page(action: &str, fields: &[(String, String)]) -> Markup {
     }
 }
 
-pub(crate) fn routes() -> Router<Site> {
+pub(crate) fn routes() -> Router<ConsoleState> {
     Router::new()
-        .route("/console/login", get(login).merge(post(login_with_token)))
+        .route("/console/login", get(show_login_page).merge(post(login_with_token)))
         .route("/console/login/{secret}", get(follow_login_link))
         .route("/console/login/in/{language}", get(choose_language))
         .route("/console/logout", post(logout))
 }
 
 /// Renders the login page with the available login methods.
-fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
+fn login_page(site: &ConsoleState, token: &str, reason: Option<&str>) -> Markup {
     let words = MessageCatalog::current();
     html! {
         (DOCTYPE)
         html lang=(words.language.tag()) {
-            (layout::head(words.frame.log_in))
+            (layout::render_html_head(words.frame.log_in))
             body { main #main {
                 h1 { "Fen" }
                 @if let Some(reason) = reason { p.message.bad role="alert" { (reason) } }
@@ -310,7 +326,7 @@ fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
                         button { (words.frame.log_in) }
                     }
                 }
-                (layout::languages(words))
+                (layout::render_language_links(words))
             } }
         }
     }
@@ -318,7 +334,7 @@ fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
 
 /// Stores the selected language and redirects back to the referring page.
 async fn choose_language(
-    State(site): State<Site>,
+    State(site): State<ConsoleState>,
     Path(language): Path<String>,
     headers: HeaderMap,
 ) -> Response {
@@ -335,21 +351,24 @@ async fn choose_language(
     response
 }
 
-async fn login(State(site): State<Site>, request: Request) -> Response {
+async fn show_login_page(State(site): State<ConsoleState>, request: Request) -> Response {
     if request.extensions().get::<Session>().is_some() {
         return Redirect::to("/console/").into_response();
     }
-    let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
+    let seed =
+        request.extensions().get::<FormTokenSeed>().map(FormTokenSeed::login_form_token).unwrap_or_default();
     // If the browser presents a login that has ended, show the reason.
-    let reason = cookie(request.headers(), LOGIN_COOKIE).and_then(|_| site.authenticate(&request).err());
+    let reason =
+        read_request_cookie(request.headers(), LOGIN_COOKIE).and_then(|_| site.authenticate(&request).err());
     login_page(&site, &seed, reason.as_deref()).into_response()
 }
 
 /// Stores a bearer token in the browser if it is valid.
-async fn login_with_token(State(site): State<Site>, request: Request) -> Response {
-    let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
+async fn login_with_token(State(site): State<ConsoleState>, request: Request) -> Response {
+    let seed =
+        request.extensions().get::<FormTokenSeed>().map(FormTokenSeed::login_form_token).unwrap_or_default();
     let connection = request.extensions().clone();
-    let Ok(fields) = PostedForm::fields(request).await else {
+    let Ok(fields) = PostedForm::parse_unverified_fields(request).await else {
         return Error::invalid_form_token().into_response();
     };
     let text = |name: &str| {
@@ -380,16 +399,16 @@ async fn login_with_token(State(site): State<Site>, request: Request) -> Respons
 }
 
 async fn follow_login_link(
-    State(site): State<Site>,
+    State(site): State<ConsoleState>,
     Path(secret): Path<String>,
     request: Request,
 ) -> Response {
     let holder = site.logins.holder_of_link(&secret);
-    let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.proof()));
+    let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.credential()));
     if let Some(Err(reason)) = auth_result {
         return (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(&reason))).into_response();
     }
-    if let Some((cookie_value, login)) = site.logins.redeem(&secret) {
+    if let Some((cookie_value, login)) = site.logins.redeem_link(&secret) {
         site.broadcast_login(login);
         logged_in_response(&site, &format!("link.{cookie_value}"))
     } else {
@@ -400,7 +419,7 @@ async fn follow_login_link(
 
 /// Sets the login cookie and continues to the console. Uses a page rather than a redirect, because a browser
 /// that arrived from another site, such as a link in an email, would not send the cookie with a redirect.
-fn logged_in_response(site: &Site, login: &str) -> Response {
+fn logged_in_response(site: &ConsoleState, login: &str) -> Response {
     let words = MessageCatalog::current();
     let page = html! {
         (DOCTYPE)
@@ -419,16 +438,17 @@ fn logged_in_response(site: &Site, login: &str) -> Response {
     response
 }
 
-async fn logout(State(site): State<Site>, request: Request) -> Response {
-    let presented: Vec<String> = links(request.headers()).into_iter().map(str::to_owned).collect();
+async fn logout(State(site): State<ConsoleState>, request: Request) -> Response {
+    let presented: Vec<String> =
+        link_login_secrets(request.headers()).into_iter().map(str::to_owned).collect();
     // Another site's form must not be able to log a user out either.
     let (parts, body) = request.into_parts();
-    let posted = PostedForm::of(Request::from_parts(parts, body)).await;
+    let posted = PostedForm::parse_and_verify(Request::from_parts(parts, body)).await;
     if let Err(error) = posted {
         return error.into_response();
     }
     for link in &presented {
-        if let Some(login) = site.logins.end(link) {
+        if let Some(login) = site.logins.log_out(link) {
             site.broadcast_login(login);
         }
     }

@@ -50,7 +50,7 @@ tokio::task_local! {
 
 impl Name {
     /// Returns the name in the current language, or else in any language.
-    fn text(&self) -> Option<&str> {
+    fn localized_text(&self) -> Option<&str> {
         match self {
             Self::Plain(text) => Some(text),
             Self::Translated(texts) => {
@@ -68,16 +68,16 @@ impl BankSettings {
     }
 
     /// Runs a future with these settings as the current ones.
-    pub(crate) async fn scope<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
+    pub(crate) async fn run_as_current<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
         CURRENT.scope(self, work).await
     }
 
     pub(crate) fn loan_product(&self, id: &str) -> Option<&str> {
-        self.names.loan_products.get(id)?.text()
+        self.names.loan_products.get(id)?.localized_text()
     }
 
     pub(crate) fn deposit_product(&self, id: &str) -> Option<&str> {
-        self.names.deposit_products.get(id)?.text()
+        self.names.deposit_products.get(id)?.localized_text()
     }
 
     /// Returns the address of the pages of `fen-interbank`, without a final slash.
@@ -131,7 +131,7 @@ pub(crate) struct SettingsCache(Mutex<Option<(Instant, Arc<BankSettings>)>>);
 
 impl SettingsCache {
     /// Returns the settings in a directory. Reads the files on a blocking thread if the cached ones are stale.
-    pub(crate) async fn get(&self, directory: Option<PathBuf>) -> Arc<BankSettings> {
+    pub(crate) async fn get_or_load(&self, directory: Option<PathBuf>) -> Arc<BankSettings> {
         let Some(directory) = directory else { return Arc::default() };
         let cached = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((_, settings)) = cached.filter(|(read_at, _)| read_at.elapsed() < CACHE_TTL) {

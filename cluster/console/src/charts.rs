@@ -4,23 +4,23 @@
 //! Colours come from the style sheet, by series index: `s0`, `s1`, and so on.
 
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, table};
+use crate::layout::{TableColumn, render_scrolling_table};
 use fen_terms::Day;
 use maud::{Markup, html};
 use std::fmt::Write as _;
 
 /// The width of the plot area, which is stretched to the available width. Text is placed outside it and keeps
 /// its own size.
-const WIDTH: i128 = 1_000;
-const HEIGHT: i128 = 200;
+const PLOT_WIDTH: i128 = 1_000;
+const PLOT_HEIGHT: i128 = 200;
 /// Maximum number of horizontal grid lines.
 const TICKS_MAX: i128 = 5;
 /// Maximum number of x-axis labels. Narrow screens show every other one.
 const LABELS_MAX: usize = 8;
 /// Maximum width of one label's bars, in hundredths.
-const BARS_MAX: i128 = WIDTH * 12;
+const BARS_MAX: i128 = PLOT_WIDTH * 12;
 /// The number of series colours in the style sheet.
-const COLOURS: usize = 6;
+const SERIES_COLOUR_COUNT: usize = 6;
 
 /// Maximum total characters of labels that fit on one line.
 const LINE_CHARS_MAX: usize = 36;
@@ -51,37 +51,37 @@ pub(crate) struct Chart<'a> {
 
 /// The chart type.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Shape {
+enum ChartKind {
     Line,
     Bars,
     Stacked,
 }
 
 /// Renders a line for each series.
-pub(crate) fn line(chart: &Chart<'_>) -> Markup {
-    draw(chart, Shape::Line)
+pub(crate) fn render_line_chart(chart: &Chart<'_>) -> Markup {
+    render_chart(chart, ChartKind::Line)
 }
 
 /// Renders grouped bars.
-pub(crate) fn bars(chart: &Chart<'_>) -> Markup {
-    draw(chart, Shape::Bars)
+pub(crate) fn render_bar_chart(chart: &Chart<'_>) -> Markup {
+    render_chart(chart, ChartKind::Bars)
 }
 
 /// Renders stacked bars. No value may be negative.
-pub(crate) fn stacked(chart: &Chart<'_>) -> Markup {
-    draw(chart, Shape::Stacked)
+pub(crate) fn render_stacked_chart(chart: &Chart<'_>) -> Markup {
+    render_chart(chart, ChartKind::Stacked)
 }
 
 /// The y-axis scale. It covers all values, and both ends lie on grid lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Scale {
+struct AxisScale {
     low: i128,
     step: i128,
     steps: i128,
 }
 
-impl Scale {
-    fn of(low: i128, high: i128) -> Self {
+impl AxisScale {
+    fn covering_range(low: i128, high: i128) -> Self {
         let (low, high) = (low.clamp(-VALUE_MAX, 0), high.clamp(0, VALUE_MAX));
         let span = high.saturating_sub(low).max(1);
         // Use 1, 2 or 5 times a power of ten, so that values between grid lines are easy to estimate.
@@ -96,7 +96,7 @@ impl Scale {
     }
 
     /// Returns the value at a grid line, counted from the bottom.
-    fn value_at(self, tick: i128) -> i128 {
+    fn value_at_grid_line(self, tick: i128) -> i128 {
         self.low.saturating_add(self.step.saturating_mul(tick))
     }
 
@@ -105,12 +105,12 @@ impl Scale {
         // A thousandth of a step is too small to see.
         let unit = (self.step / 1_000).max(1);
         let value = value.clamp(-VALUE_MAX, VALUE_MAX);
-        let up = value.saturating_sub(self.low) / unit * HEIGHT / (self.step / unit * self.steps).max(1);
-        HEIGHT - up
+        let up = value.saturating_sub(self.low) / unit * PLOT_HEIGHT / (self.step / unit * self.steps).max(1);
+        PLOT_HEIGHT - up
     }
 }
 
-fn to_i128(number: usize) -> i128 {
+fn saturating_to_i128(number: usize) -> i128 {
     i128::try_from(number).unwrap_or(i128::MAX)
 }
 
@@ -123,17 +123,17 @@ fn column_bounds(labels: &[String]) -> Vec<LabelColumn> {
     let days: Option<Vec<i128>> =
         labels.iter().map(|label| Day::parse(label).map(|day| i128::from(day.number()))).collect();
     let days = days.filter(|days| days.is_sorted_by(|earlier, later| earlier < later));
-    let positions = days.unwrap_or_else(|| (0..labels.len()).map(to_i128).collect());
+    let positions = days.unwrap_or_else(|| (0..labels.len()).map(saturating_to_i128).collect());
     let (Some(first), Some(last)) = (positions.first(), positions.last()) else { return Vec::new() };
     let interval = positions.windows(2).map(|pair| pair[1] - pair[0]).min().unwrap_or(1);
-    let scaled = |length: i128| length * WIDTH * 100 / (last - first + interval);
+    let scaled = |length: i128| length * PLOT_WIDTH * 100 / (last - first + interval);
     positions.iter().map(|position| (scaled(position - first), scaled(interval))).collect()
 }
 
 /// Selects the labels to show, so that they are far enough apart not to overlap.
 fn labelled_columns(columns: &[LabelColumn]) -> Vec<usize> {
     // The margin allows for rounding in the columns' positions.
-    let distance_min = WIDTH * 100 / to_i128(LABELS_MAX) - 100;
+    let distance_min = PLOT_WIDTH * 100 / saturating_to_i128(LABELS_MAX) - 100;
     let mut shown: Vec<usize> = Vec::new();
     for (index, (x, _)) in columns.iter().enumerate() {
         if shown.last().is_none_or(|last| x - columns[*last].0 >= distance_min) {
@@ -150,7 +150,7 @@ fn without_zero_decimals(text: &str) -> String {
 }
 
 /// Splits a date label into its parts, such as `2026`, `03` and `02`. Returns `None` for other labels.
-fn day_of(label: &str) -> Option<(&str, &str, &str)> {
+fn split_date_label(label: &str) -> Option<(&str, &str, &str)> {
     let (year, rest) = label.split_once('-').filter(|_| label.len() == 10)?;
     let (month, day) = rest.split_once('-')?;
     Some((year, month, day))
@@ -161,7 +161,7 @@ fn day_of(label: &str) -> Option<(&str, &str, &str)> {
 fn axis_labels(labels: &[String], shown: &[usize]) -> Vec<(usize, String)> {
     const DAY_LABEL_MONTHS_MAX: u32 = 8;
     let month = |label: Option<&String>| {
-        let (year, month, _) = day_of(label?)?;
+        let (year, month, _) = split_date_label(label?)?;
         Some(year.parse::<u32>().ok()? * 12 + month.parse::<u32>().ok()?)
     };
     let months = month(labels.last()).zip(month(labels.first()));
@@ -169,7 +169,7 @@ fn axis_labels(labels: &[String], shown: &[usize]) -> Vec<(usize, String)> {
     let mut year_before = "";
     let mut out = Vec::new();
     for (index, label) in shown.iter().map(|index| (*index, &labels[*index])) {
-        let text = match day_of(label) {
+        let text = match split_date_label(label) {
             None => label.clone(),
             Some((year, month, _)) if is_long => format!("{year}-{month}"),
             Some((year, month, day)) if year == year_before => format!("{month}-{day}"),
@@ -183,51 +183,56 @@ fn axis_labels(labels: &[String], shown: &[usize]) -> Vec<(usize, String)> {
     out
 }
 
-fn hundredths(value: i128) -> String {
+fn format_hundredths(value: i128) -> String {
     format!("{}.{:02}", value / 100, value % 100)
 }
 
-fn value(series: &Series, index: usize) -> i128 {
+fn series_value_or_zero(series: &Series, index: usize) -> i128 {
     series.values.get(index).copied().unwrap_or(0)
 }
 
-fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
+fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
     let (indexes, bounds) = (0..chart.labels.len(), column_bounds(chart.labels));
     // A line needs two points.
-    let shape = if shape == Shape::Line && chart.labels.len() == 1 { Shape::Bars } else { shape };
-    let sum = |index| chart.series.iter().map(|series| value(series, index)).fold(0, i128::saturating_add);
-    let all: Vec<i128> = if shape == Shape::Stacked {
+    let shape = if shape == ChartKind::Line && chart.labels.len() == 1 { ChartKind::Bars } else { shape };
+    let sum = |index| {
+        chart.series.iter().map(|series| series_value_or_zero(series, index)).fold(0, i128::saturating_add)
+    };
+    let all: Vec<i128> = if shape == ChartKind::Stacked {
         indexes.clone().map(sum).collect()
     } else {
         chart.series.iter().flat_map(|series| &series.values).copied().collect()
     };
-    let scale = Scale::of(all.iter().copied().min().unwrap_or(0), all.iter().copied().max().unwrap_or(0));
+    let scale = AxisScale::covering_range(
+        all.iter().copied().min().unwrap_or(0),
+        all.iter().copied().max().unwrap_or(0),
+    );
     html! {
         figure.chart {
             figcaption { (chart.title) }
             @if chart.series.len() > 1 {
                 ul.legend { @for (index, series) in chart.series.iter().enumerate() {
-                    li class=(format!("s{}", index % COLOURS)) { (series.name) }
+                    li class=(format!("s{}", index % SERIES_COLOUR_COUNT)) { (series.name) }
                 } }
             }
             div.plot {
                 div.scale aria-hidden="true" {
-                    @for tick in (0..=scale.steps).rev() { span { (without_zero_decimals(&(chart.format_value)(scale.value_at(tick)))) } }
+                    @for tick in (0..=scale.steps).rev() { span { (without_zero_decimals(&(chart.format_value)(scale.value_at_grid_line(tick)))) } }
                 }
-                svg.area viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(chart.title) {
+                svg.area viewBox=(format!("0 0 {PLOT_WIDTH} {PLOT_HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(chart.title) {
                     @for tick in 0..=scale.steps {
-                        @let y = scale.y(scale.value_at(tick));
-                        line.across x1="0" x2=(WIDTH) y1=(y) y2=(y) {}
+                        @let y = scale.y(scale.value_at_grid_line(tick));
+                        line.across x1="0" x2=(PLOT_WIDTH) y1=(y) y2=(y) {}
                     }
                     @for (index, series) in chart.series.iter().enumerate() {
                         @match shape {
-                            Shape::Line => (curve(chart, &bounds, (index, series), scale)),
-                            Shape::Bars | Shape::Stacked => (columns(chart, &bounds, index, scale, shape)),
+                            ChartKind::Line => (render_series_line(chart, &bounds, (index, series), scale)),
+                            ChartKind::Bars | ChartKind::Stacked => (render_series_bars(chart, &bounds, index, scale, shape)),
                         }
                     }
                     @for (index, (x, width)) in bounds.iter().copied().enumerate() {
-                        rect.touch x=(hundredths(x)) y="0" width=(hundredths(width)) height=(HEIGHT) {
-                            title { (tooltip(chart, index)) }
+                        rect.touch x=(format_hundredths(x)) y="0" width=(format_hundredths(width)) height=(PLOT_HEIGHT) {
+                            title { (tooltip_text(chart, index)) }
                         }
                     }
                 }
@@ -250,7 +255,7 @@ fn x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
             @for (position, (index, label)) in labels.iter().enumerate() {
                 @let (x, width) = bounds[*index];
                 @let is_other = position % 2 == 1;
-                text class=[(is_other && !uses_two_lines).then_some("more")] x=(format!("{}%", hundredths((x + width / 2) / 10)))
+                text class=[(is_other && !uses_two_lines).then_some("more")] x=(format!("{}%", format_hundredths((x + width / 2) / 10)))
                     y=(if is_other && uses_two_lines { "30" } else { "14" }) { (label) }
             }
         }
@@ -258,11 +263,11 @@ fn x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
 }
 
 /// Renders a series as a line. If it is the only series, the area under it is shaded.
-fn curve(
+fn render_series_line(
     chart: &Chart<'_>,
     bounds: &[LabelColumn],
     (index, series): (usize, &Series),
-    scale: Scale,
+    scale: AxisScale,
 ) -> Markup {
     let line = path(bounds, series, scale);
     let column = |index: usize| bounds.get(index).copied().unwrap_or_default();
@@ -270,45 +275,52 @@ fn curve(
     let (from, to, baseline) = (first.0 + first.1 / 2, last.0 + last.1 / 2, scale.y(0));
     html! {
         @if chart.series.len() == 1 && !line.is_empty() {
-            path.under d=(format!("{line}L{} {baseline}L{} {baseline}Z", hundredths(to), hundredths(from))) {}
+            path.under d=(format!("{line}L{} {baseline}L{} {baseline}Z", format_hundredths(to), format_hundredths(from))) {}
         }
-        path class=(format!("line s{}", index % COLOURS)) d=(line) {}
+        path class=(format!("line s{}", index % SERIES_COLOUR_COUNT)) d=(line) {}
     }
 }
 
-fn path(bounds: &[LabelColumn], series: &Series, scale: Scale) -> String {
+fn path(bounds: &[LabelColumn], series: &Series, scale: AxisScale) -> String {
     let mut out = String::new();
     for (index, (value, (x, width))) in series.values.iter().zip(bounds).enumerate() {
         let pen = if index == 0 { 'M' } else { 'L' };
-        write!(out, "{pen}{} {}", hundredths(x + width / 2), scale.y(*value))
+        write!(out, "{pen}{} {}", format_hundredths(x + width / 2), scale.y(*value))
             .expect("writing to a string cannot fail");
     }
     out
 }
 
 /// Renders the bars of one series.
-fn columns(chart: &Chart<'_>, bounds: &[LabelColumn], series: usize, scale: Scale, shape: Shape) -> Markup {
-    let (series_count, class) = (to_i128(chart.series.len().max(1)), format!("bar s{}", series % COLOURS));
+fn render_series_bars(
+    chart: &Chart<'_>,
+    bounds: &[LabelColumn],
+    series: usize,
+    scale: AxisScale,
+    shape: ChartKind,
+) -> Markup {
+    let (series_count, class) =
+        (saturating_to_i128(chart.series.len().max(1)), format!("bar s{}", series % SERIES_COLOUR_COUNT));
     html! {
         @for (index, (x, width)) in bounds.iter().copied().enumerate() {
-            @let value_here = value(&chart.series[series], index);
-            @let base: i128 = if shape == Shape::Stacked {
-                chart.series[..series].iter().map(|base| value(base, index)).fold(0, i128::saturating_add)
+            @let value_here = series_value_or_zero(&chart.series[series], index);
+            @let base: i128 = if shape == ChartKind::Stacked {
+                chart.series[..series].iter().map(|base| series_value_or_zero(base, index)).fold(0, i128::saturating_add)
             } else { 0 };
             @let all = (width * 7 / 10).min(BARS_MAX);
             @let x = x + (width - all) / 2;
-            @let (x, width) = if shape == Shape::Stacked { (x, all) } else { (x + all * to_i128(series) / series_count, all / series_count) };
+            @let (x, width) = if shape == ChartKind::Stacked { (x, all) } else { (x + all * saturating_to_i128(series) / series_count, all / series_count) };
             @let (one, other) = (scale.y(base), scale.y(base.saturating_add(value_here)));
-            rect class=(class) x=(hundredths(x)) width=(hundredths(width)) y=(one.min(other)) height=((one - other).abs()) {}
+            rect class=(class) x=(format_hundredths(x)) width=(format_hundredths(width)) y=(one.min(other)) height=((one - other).abs()) {}
         }
     }
 }
 
 /// Returns the tooltip text for a label.
-fn tooltip(chart: &Chart<'_>, index: usize) -> String {
+fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
     let mut out = chart.labels[index].clone();
     for series in chart.series.iter().filter(|series| index < series.values.len()) {
-        write!(out, "\n{}: {}", series.name, (chart.format_value)(value(series, index)))
+        write!(out, "\n{}: {}", series.name, (chart.format_value)(series_value_or_zero(series, index)))
             .expect("writing to a string cannot fail");
     }
     out
@@ -322,7 +334,7 @@ fn as_table(chart: &Chart<'_>) -> Markup {
         let values = chart.series.iter().map(|series| html! { @if let Some(value) = series.values.get(index) { ((chart.format_value)(*value)) } });
         [html! { (chart.labels[index]) }].into_iter().chain(values).collect()
     };
-    table(&columns, &(0..chart.labels.len()).map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &(0..chart.labels.len()).map(row).collect::<Vec<_>>())
 }
 
 #[cfg(test)]
@@ -331,15 +343,15 @@ mod tests {
 
     #[test]
     fn scales_have_round_steps_and_hold_all_values() {
-        assert_eq!(Scale::of(0, 4), Scale { low: 0, step: 1, steps: 4 });
-        assert_eq!(Scale::of(0, 1_234), Scale { low: 0, step: 500, steps: 3 });
-        assert_eq!(Scale::of(-120, 900), Scale { low: -500, step: 500, steps: 3 });
-        assert_eq!(Scale::of(0, 0), Scale { low: 0, step: 1, steps: 1 });
-        let scale = Scale::of(0, 10_000);
-        assert_eq!((scale.y(0), scale.y(10_000)), (HEIGHT, 0));
+        assert_eq!(AxisScale::covering_range(0, 4), AxisScale { low: 0, step: 1, steps: 4 });
+        assert_eq!(AxisScale::covering_range(0, 1_234), AxisScale { low: 0, step: 500, steps: 3 });
+        assert_eq!(AxisScale::covering_range(-120, 900), AxisScale { low: -500, step: 500, steps: 3 });
+        assert_eq!(AxisScale::covering_range(0, 0), AxisScale { low: 0, step: 1, steps: 1 });
+        let scale = AxisScale::covering_range(0, 10_000);
+        assert_eq!((scale.y(0), scale.y(10_000)), (PLOT_HEIGHT, 0));
         // The largest amounts are drawn without a panic.
-        let scale = Scale::of(i128::MIN, i128::MAX);
-        assert!((0..=HEIGHT).contains(&scale.y(i128::MAX)), "{scale:?}");
+        let scale = AxisScale::covering_range(i128::MIN, i128::MAX);
+        assert!((0..=PLOT_HEIGHT).contains(&scale.y(i128::MAX)), "{scale:?}");
     }
 
     #[test]
@@ -382,7 +394,7 @@ mod tests {
             format_value: &format_value,
             has_table: false,
         };
-        for markup in [line(&chart), bars(&chart), stacked(&chart)] {
+        for markup in [render_line_chart(&chart), render_bar_chart(&chart), render_stacked_chart(&chart)] {
             let text = markup.into_string();
             assert!(
                 text.contains("April") && text.contains("&lt;b&gt;: 3") && !text.contains("<b>"),

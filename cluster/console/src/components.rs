@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 /// The colour of a status, from harmless to worst.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Tone {
+pub(crate) enum StatusTone {
     Neutral,
     Good,
     Careful,
@@ -15,7 +15,7 @@ pub(crate) enum Tone {
     Bad,
 }
 
-impl Tone {
+impl StatusTone {
     /// Returns the tone of arrears. It changes at the limits of PAR 30 and PAR 90.
     pub(crate) const fn of_days_past_due(days: u32) -> Self {
         match days {
@@ -27,7 +27,7 @@ impl Tone {
     }
 
     /// Returns the tone of a loan's state, a risk class or another status, by its name in the API.
-    pub(crate) fn of_status(name: &str) -> Self {
+    pub(crate) fn from_status_name(name: &str) -> Self {
         match name {
             "normal" | "kept" => Self::Good,
             "special_mention" => Self::Careful,
@@ -37,7 +37,7 @@ impl Tone {
         }
     }
 
-    const fn class(self) -> &'static str {
+    const fn css_class(self) -> &'static str {
         match self {
             Self::Neutral => "neutral",
             Self::Good => "good",
@@ -49,22 +49,22 @@ impl Tone {
 }
 
 /// Renders a status as a coloured label.
-pub(crate) fn badge(tone: Tone, text: &str) -> Markup {
-    html! { span class=(format!("badge {}", tone.class())) { (text) } }
+pub(crate) fn render_badge(tone: StatusTone, text: &str) -> Markup {
+    html! { span class=(format!("badge {}", tone.css_class())) { (text) } }
 }
 
 /// Renders a share of a whole as a horizontal bar. A share above zero is always visible.
-pub(crate) fn meter(tone: Tone, part: i128, whole: i128) -> Markup {
+pub(crate) fn render_share_bar(tone: StatusTone, part: i128, whole: i128) -> Markup {
     let percent = part.saturating_mul(100).checked_div(whole).unwrap_or(0).clamp(i128::from(part > 0), 100);
     html! {
-        svg class=(format!("meter {}", tone.class())) aria-hidden="true" {
+        svg class=(format!("meter {}", tone.css_class())) aria-hidden="true" {
             rect width=(format!("{percent}%")) height="100%" {}
         }
     }
 }
 
 /// Renders links to sibling pages. Each tab is an address, a label and whether it is the current page.
-pub(crate) fn tabs(label: &str, tabs: &[(String, &str, bool)]) -> Markup {
+pub(crate) fn render_tabs(label: &str, tabs: &[(String, &str, bool)]) -> Markup {
     html! {
         ul.jobs aria-label=(label) { @for (address, name, is_current) in tabs {
             li { a href=(address) aria-current=[is_current.then_some("true")] { (name) } }
@@ -73,7 +73,7 @@ pub(crate) fn tabs(label: &str, tabs: &[(String, &str, bool)]) -> Markup {
 }
 
 /// Renders labelled values in ordinary type. Empty values are left out.
-pub(crate) fn facts(facts: &[(&str, Markup)]) -> Markup {
+pub(crate) fn render_labelled_values(facts: &[(&str, Markup)]) -> Markup {
     html! {
         dl.details { @for (name, value) in facts {
             @if !value.0.is_empty() { div { dt { (name) } dd { (value) } } }
@@ -82,7 +82,7 @@ pub(crate) fn facts(facts: &[(&str, Markup)]) -> Markup {
 }
 
 /// Renders a row of links that look like secondary buttons, from (address, label) pairs.
-pub(crate) fn toolbar(links: &[(String, &str)]) -> Markup {
+pub(crate) fn render_toolbar(links: &[(String, &str)]) -> Markup {
     html! { div.toolbar { @for (address, label) in links { a.button.plain href=(address) { (label) } } } }
 }
 
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn arrears_change_colour_after_0_30_and_90_days() {
-        let tones = [0, 1, 30, 31, 90, 91, 179].map(|days| Tone::of_days_past_due(days).class());
+        let tones = [0, 1, 30, 31, 90, 91, 179].map(|days| StatusTone::of_days_past_due(days).css_class());
         assert_eq!(tones, ["good", "careful", "careful", "serious", "serious", "bad", "bad"]);
     }
 
@@ -101,7 +101,7 @@ mod tests {
         for (part, whole, width) in
             [(0, 0, "0%"), (1, 1_000, "1%"), (1, 4, "25%"), (9, 4, "100%"), (-1, 4, "0%")]
         {
-            let markup = meter(Tone::Good, part, whole).into_string();
+            let markup = render_share_bar(StatusTone::Good, part, whole).into_string();
             assert!(markup.contains(&format!("width=\"{width}\"")), "{markup}");
         }
     }

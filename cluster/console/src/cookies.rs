@@ -8,15 +8,15 @@ use std::fmt::Write as _;
 pub(crate) const FLASH_COOKIE: &str = "fen_said";
 
 /// Encodes bytes as hexadecimal.
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
         write!(out, "{byte:02x}").expect("writing to a string cannot fail");
         out
     })
 }
 
-/// Decodes the output of [`hex`]. Returns `None` unless the result is valid text.
-pub(crate) fn unhex(digits: &str) -> Option<String> {
+/// Decodes the output of [`encode_hex`]. Returns `None` unless the result is valid text.
+pub(crate) fn decode_hex_text(digits: &str) -> Option<String> {
     let bytes =
         (0..digits.len() / 2).map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok());
     String::from_utf8(bytes.collect::<Option<_>>()?).ok()
@@ -31,14 +31,14 @@ pub(crate) fn name_suffix(headers: &HeaderMap) -> String {
 }
 
 /// Returns a cookie that the browser sent.
-pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+pub(crate) fn read_request_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let name = name.to_owned() + &name_suffix(headers);
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value)
 }
 
-/// Appends the suffix to the names of a response's cookies, to match what [`cookie`] looks for.
+/// Appends the suffix to the names of a response's cookies, to match what [`read_request_cookie`] looks for.
 pub(crate) fn append_name_suffix(response: &mut Response, suffix: &str) {
     let set: Vec<HeaderValue> = response.headers().get_all(header::SET_COOKIE).iter().cloned().collect();
     response.headers_mut().remove(header::SET_COOKIE);

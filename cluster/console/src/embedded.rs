@@ -10,14 +10,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The console host for an embedded ledger. See the module documentation.
-pub struct Embedded {
+pub struct EmbeddedHost {
     books: Arc<dyn Connection>,
     is_open: bool,
     files: Option<PathBuf>,
     customers: Option<Arc<dyn CustomerFile>>,
 }
 
-impl Embedded {
+impl EmbeddedHost {
     /// Creates a host that requires a one-time login link, because other users of the machine can also reach
     /// its loopback address.
     pub fn new(books: Arc<dyn Connection>) -> Self {
@@ -25,24 +25,24 @@ impl Embedded {
     }
 
     /// Creates a host that needs no login. For tests and examples.
-    pub fn open_to_all(books: Arc<dyn Connection>) -> Self {
+    pub fn without_login(books: Arc<dyn Connection>) -> Self {
         Self { books, is_open: true, files: None, customers: None }
     }
 
     /// Sets the directory for payment files.
     #[must_use]
-    pub fn with_files(self, dir: impl Into<PathBuf>) -> Self {
+    pub fn with_files_directory(self, dir: impl Into<PathBuf>) -> Self {
         Self { files: Some(dir.into()), ..self }
     }
 
     /// Sets the source of customer names.
     #[must_use]
-    pub fn with_customers(self, customers: Arc<dyn CustomerFile>) -> Self {
+    pub fn with_customer_file(self, customers: Arc<dyn CustomerFile>) -> Self {
         Self { customers: Some(customers), ..self }
     }
 }
 
-impl Host for Embedded {
+impl Host for EmbeddedHost {
     fn authenticate(&self, _connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
         let principal = match proof {
             Credential::Link { principal, .. } => principal,

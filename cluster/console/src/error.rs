@@ -16,14 +16,14 @@ pub(crate) struct Error {
     message: String,
     /// Technical detail for operators. Empty if it adds nothing.
     detail: String,
-    help: Help,
+    help: RemedyHint,
     /// The proposal that the request was stored as, if it awaits maker-checker approval.
     proposal: Option<u64>,
 }
 
 /// The remedy, as a key into the translation table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Help {
+enum RemedyHint {
     /// Go back, correct the input and resubmit.
     Correct,
     /// Retry. The operation was executed at most once.
@@ -37,18 +37,18 @@ enum Help {
 }
 
 impl Error {
-    fn new(status: StatusCode, message: impl Into<String>, help: Help) -> Self {
+    fn new(status: StatusCode, message: impl Into<String>, help: RemedyHint) -> Self {
         Self { status, message: message.into(), detail: String::new(), help, proposal: None }
     }
 
     /// Creates an error for invalid input.
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, message, Help::Correct)
+        Self::new(StatusCode::BAD_REQUEST, message, RemedyHint::Correct)
     }
 
     /// Creates an error for an account, loan or other object that does not exist.
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::NOT_FOUND, message, Help::OtherPage)
+        Self::new(StatusCode::NOT_FOUND, message, RemedyHint::OtherPage)
     }
 
     /// Creates an error for a page that does not exist.
@@ -58,33 +58,33 @@ impl Error {
 
     /// Creates an error for a form that lacks its page's CSRF token.
     pub(crate) fn invalid_form_token() -> Self {
-        Self::new(StatusCode::FORBIDDEN, MessageCatalog::current().errors.foreign_form, Help::Reload)
+        Self::new(StatusCode::FORBIDDEN, MessageCatalog::current().errors.foreign_form, RemedyHint::Reload)
     }
 
     /// Creates an error for a form that may already have been processed.
     pub(crate) fn stale_form() -> Self {
-        Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.stale_form, Help::Reload)
+        Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.stale_form, RemedyHint::Reload)
     }
 
     /// Creates an error for an operation that the user is not authorised to perform.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::FORBIDDEN, message, Help::Grants)
+        Self::new(StatusCode::FORBIDDEN, message, RemedyHint::Grants)
     }
 
     /// Creates an error for an unresponsive ledger or cluster.
     pub(crate) fn unreachable(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, message, Help::Retry)
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, message, RemedyHint::Retry)
     }
 
     /// Creates an unavailability error with a message for staff and the client's reason as detail.
-    fn unavailable(cause: &str) -> Self {
+    fn unavailable_with_cause(cause: &str) -> Self {
         Self {
             detail: cause.to_owned(),
             ..Self::unreachable(MessageCatalog::current().errors.ledger_unavailable)
         }
     }
 
-    fn rejected(RejectedRequest { code, message }: RejectedRequest) -> Self {
+    fn from_rejected_request(RejectedRequest { code, message }: RejectedRequest) -> Self {
         if code == ErrorCode::PermissionDenied {
             return Self::forbidden(message);
         }
@@ -107,8 +107,8 @@ impl Error {
     }
 
     /// Returns the suggested remedy.
-    pub(crate) fn help(&self, texts: &Errors) -> &'static str {
-        self.help.text(texts)
+    pub(crate) fn remedy_text(&self, texts: &Errors) -> &'static str {
+        self.help.localized_text(texts)
     }
 
     /// Returns whether the requested object was not found.
@@ -117,8 +117,8 @@ impl Error {
     }
 }
 
-impl Help {
-    fn text(self, text: &Errors) -> &'static str {
+impl RemedyHint {
+    fn localized_text(self, text: &Errors) -> &'static str {
         match self {
             Self::Correct => text.hint_correct,
             Self::Retry => text.hint_retry,
@@ -140,13 +140,13 @@ impl IntoResponse for Error {
 impl From<ConnectionError> for Error {
     fn from(error: ConnectionError) -> Self {
         match error {
-            ConnectionError::Rejected(rejected) => Self::rejected(rejected),
+            ConnectionError::Rejected(rejected) => Self::from_rejected_request(rejected),
             ConnectionError::Cursor(_) => Self::bad_request(MessageCatalog::current().errors.cursor),
             ConnectionError::Config(message)
             | ConnectionError::Unreachable(message)
             | ConnectionError::Unavailable { cause: message, .. }
-            | ConnectionError::DiskFull(message) => Self::unavailable(&message),
-            ConnectionError::Ledger(error) => Self::unavailable(&error.to_string()),
+            | ConnectionError::DiskFull(message) => Self::unavailable_with_cause(&message),
+            ConnectionError::Ledger(error) => Self::unavailable_with_cause(&error.to_string()),
         }
     }
 }
@@ -167,7 +167,7 @@ mod tests {
             ClientError::Unreachable { endpoints: "a:1".to_owned(), seconds: 1, last: "cause".to_owned() };
         assert_eq!(Error::from(timeout.clone()).detail(), "cause");
         for error in [timeout, ClientError::NoRoom("disk_full".to_owned())].map(Error::from) {
-            assert_eq!((error.status, error.help), (StatusCode::SERVICE_UNAVAILABLE, Help::Retry));
+            assert_eq!((error.status, error.help), (StatusCode::SERVICE_UNAVAILABLE, RemedyHint::Retry));
         }
     }
 }

@@ -83,6 +83,6 @@ pub trait Host: Send + Sync + 'static {
 
 /// Returns the union of all roles' permissions, for an unrestricted user.
 pub fn all_permissions() -> Permissions {
-    let anyone = Permissions::of(&[Permission::Anyone]);
-    Role::ALL.into_iter().fold(anyone, |all, role| all.with(role.permissions()))
+    let anyone = Permissions::from_slice(&[Permission::Anyone]);
+    Role::ALL.into_iter().fold(anyone, |all, role| all.union(role.permissions()))
 }

@@ -7,7 +7,7 @@ mod rejection_fields;
 
 pub(crate) use fen_messages::fill;
 pub(crate) use fen_messages::labels::{
-    Collections, Errors, Frame, Operators, People, Reports, Servicing, Staff, Template,
+    Collections, Errors, Frame, MessageTemplate, Operators, People, Reports, Servicing, Staff,
 };
 
 use fen_messages::Language;
@@ -51,7 +51,7 @@ pub(crate) fn with_language_sync<T>(messages: &'static MessageCatalog, work: imp
 
 impl MessageCatalog {
     /// Returns the messages in a language.
-    pub(crate) fn of(language: Language) -> &'static Self {
+    pub(crate) fn for_language(language: Language) -> &'static Self {
         static LOADED: [OnceLock<MessageCatalog>; Language::ALL.len()] =
             [const { OnceLock::new() }; Language::ALL.len()];
         LOADED[language as usize].get_or_init(|| Self {
@@ -69,27 +69,27 @@ impl MessageCatalog {
 
     /// Returns the messages in the language of the current request.
     pub(crate) fn current() -> &'static Self {
-        CURRENT.try_with(|messages| *messages).unwrap_or_else(|_| Self::of(Language::English))
+        CURRENT.try_with(|messages| *messages).unwrap_or_else(|_| Self::for_language(Language::English))
     }
 
     /// Returns the messages in the first supported language of an `Accept-Language` list.
     pub(crate) fn negotiate(accepted: &str) -> &'static Self {
-        Self::of(Language::negotiate(accepted))
+        Self::for_language(Language::from_accept_language(accepted))
     }
 }
 
 /// Returns the form field and the message for a rejection. An uncommon rejection is described by its status
 /// name.
-pub(crate) fn rejection(status: &str) -> (&'static str, String) {
+pub(crate) fn rejection_field_and_message(status: &str) -> (&'static str, String) {
     let messages = MessageCatalog::current();
     let message = messages
         .language
-        .by_code("status", status)
-        .or_else(|| messages.language.by_code("cli-status", status))
+        .message_for_code("status", status)
+        .or_else(|| messages.language.message_for_code("cli-status", status))
         .map_or_else(
             || fill!(messages.errors.rejected_with_status, status = status.replace('_', " ")),
             str::to_owned,
         );
-    let field = rejection_fields::FIELDS.iter().find(|(name, _)| *name == status);
+    let field = rejection_fields::FORM_FIELD_BY_STATUS.iter().find(|(name, _)| *name == status);
     (field.map_or("", |(_, field)| field), message)
 }

@@ -1,6 +1,6 @@
 //! A user's job at the bank, inferred from their permissions. It determines what the start page shows.
 
-use crate::components::tabs;
+use crate::components::render_tabs;
 use crate::i18n::MessageCatalog;
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -56,7 +56,7 @@ impl BankJob {
     }
 
     fn applies_to(self, session: &Session) -> bool {
-        let may = |permission| session.may(permission);
+        let may = |permission| session.has_permission(permission);
         match self {
             Self::Operator => session.cluster.is_some() && may(Permission::RunNodes),
             Self::Files => may(Permission::SubmitFiles) || may(Permission::ReleaseFiles),
@@ -75,7 +75,7 @@ impl BankJob {
 
     /// Returns the job requested by name, or the user's default job. Returns `None` for a user without a
     /// role.
-    pub(crate) fn select(session: &Session, name: &str) -> Option<Self> {
+    pub(crate) fn requested_or_default(session: &Session, name: &str) -> Option<Self> {
         let all = Self::all_for(session);
         let named = all.iter().copied().find(|job| job.name() == name);
         // An unrestricted user of an embedded ledger starts on the teller page.
@@ -90,10 +90,10 @@ impl BankJob {
     }
 
     /// Renders links to the start pages of the user's other jobs.
-    pub(crate) fn switcher(session: &Session, current: Self) -> Markup {
+    pub(crate) fn render_switcher(session: &Session, current: Self) -> Markup {
         let all = Self::all_for(session);
         let messages = session.messages();
         let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(messages), *job == current);
-        html! { @if all.len() > 1 { (tabs(messages.people.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }
+        html! { @if all.len() > 1 { (render_tabs(messages.people.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }
     }
 }

@@ -5,7 +5,7 @@
 //! are reloaded every few seconds.
 
 use crate::i18n::MessageCatalog;
-use crate::menu::menu;
+use crate::menu::render_menu;
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_messages::Language;
@@ -13,34 +13,34 @@ use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
 
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
-pub(crate) fn head(title: &str) -> Markup {
-    const STYLE: &str = concat!("/console/style.css?", env!("CARGO_PKG_VERSION"));
-    const LIVE: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
+pub(crate) fn render_html_head(title: &str) -> Markup {
+    const STYLESHEET_URL: &str = concat!("/console/style.css?", env!("CARGO_PKG_VERSION"));
+    const LIVE_SCRIPT_URL: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
     html! {
         head {
             meta charset="utf-8";
             meta name="viewport" content="width=device-width, initial-scale=1";
             title { (title) " · Fen" }
-            link rel="stylesheet" href=(STYLE);
+            link rel="stylesheet" href=(STYLESHEET_URL);
             link rel="icon" href="/console/icon.svg";
-            script src=(LIVE) defer {}
+            script src=(LIVE_SCRIPT_URL) defer {}
         }
     }
 }
 
 /// Renders a complete page. The menu is a sidebar; on narrow screens, a link opens it.
-pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
+pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Markup {
     let messages = session.messages();
     html! {
         (DOCTYPE)
         html lang=(messages.language.tag()) {
-            (head(title))
+            (render_html_head(title))
             body {
                 a.skip href="#main" { (messages.frame.skip) }
                 header {
                     a.name href="/console/" { "Fen" }
                     a.menu href="#menu" { (messages.frame.menu) }
-                    @if session.may(Permission::ReadCustomers) {
+                    @if session.has_permission(Permission::ReadCustomers) {
                         form.search role="search" action="/console/search" {
                             input type="search" name="q" aria-label=(messages.frame.search_for)
                                 placeholder=(messages.frame.search_for);
@@ -48,12 +48,12 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
                         }
                     }
                     form.who method="post" action="/console/logout" {
-                        input type="hidden" name="form" value=(session.token());
+                        input type="hidden" name="form" value=(session.csrf_token());
                         @if !session.principal.is_empty() { span { (session.principal) } }
                         button.plain { (messages.frame.log_out) }
                     }
                 }
-                (menu(session))
+                (render_menu(session))
                 main #main tabindex="-1" {
                     h1 { (title) }
                     @if let Some(flash) = &session.flash { p.message.good role="status" { (flash) } }
@@ -63,7 +63,7 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
                         @if body.0.contains("data-live") {
                             button.plain #pause type="button" hidden data-other=(messages.frame.resume) { (messages.frame.pause) }
                         }
-                        (languages(messages))
+                        (render_language_links(messages))
                     }
                 }
             }
@@ -72,7 +72,7 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
 }
 
 /// Renders links to the page in the other languages.
-pub(crate) fn languages(current: &MessageCatalog) -> Markup {
+pub(crate) fn render_language_links(current: &MessageCatalog) -> Markup {
     let others = Language::ALL.into_iter().filter(|language| *language != current.language);
     html! {
         p.quiet { @for language in others {
@@ -85,7 +85,7 @@ pub(crate) fn languages(current: &MessageCatalog) -> Markup {
 
 /// Renders a state-changing form. It includes the required CSRF token, and an id that makes resubmission
 /// idempotent.
-pub(crate) fn form(session: &Session, action: &str, body: &Markup) -> Markup {
+pub(crate) fn render_post_form(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) {
             (hidden_fields(session))
@@ -106,27 +106,27 @@ pub(crate) fn form_with_files(session: &Session, action: &str, body: &Markup) ->
 
 fn hidden_fields(session: &Session) -> Markup {
     html! {
-        input type="hidden" name="form" value=(session.token());
+        input type="hidden" name="form" value=(session.csrf_token());
         input type="hidden" name="id" value=(Uuid::now_v7());
     }
 }
 
 /// Renders a labelled, required field. `kind` is the HTML input type: `text`, `number` or `date`.
-pub(crate) fn field(label: &str, name: &str, kind: &str, value: &str) -> Markup {
+pub(crate) fn render_required_field(label: &str, name: &str, kind: &str, value: &str) -> Markup {
     html! {
         label { span { (label) } input type=(kind) name=(name) value=(value) required; }
     }
 }
 
 /// Renders an optional field.
-pub(crate) fn optional(label: &str, name: &str, kind: &str, value: &str) -> Markup {
+pub(crate) fn render_optional_field(label: &str, name: &str, kind: &str, value: &str) -> Markup {
     html! {
         label { span { (label) } input type=(kind) name=(name) value=(value); }
     }
 }
 
 /// Renders a select box. Each choice is a value and its label.
-pub(crate) fn choice(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Markup {
+pub(crate) fn render_select(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Markup {
     html! {
         label { span { (label) }
             select name=(name) {
@@ -156,7 +156,7 @@ impl<'a> TableColumn<'a> {
         }
     }
 
-    fn class(&self) -> Option<&'static str> {
+    fn css_class(&self) -> Option<&'static str> {
         match self {
             Self::Text(_) => None,
             Self::Number(_) => Some("figure"),
@@ -166,13 +166,13 @@ impl<'a> TableColumn<'a> {
 }
 
 /// Renders a table with column headers. On narrow screens it scrolls horizontally.
-pub(crate) fn table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
+pub(crate) fn render_scrolling_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
     render_table(columns, rows, "")
 }
 
 /// Renders a table of rows that are read individually, such as entries and events. On narrow screens each row
 /// becomes its own block.
-pub(crate) fn list(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
+pub(crate) fn render_stacking_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
     render_table(columns, rows, "rows")
 }
 
@@ -182,11 +182,11 @@ fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) 
     }
     html! {
         div.wide tabindex="0" { table class=[Some(class).filter(|class| !class.is_empty())] {
-            thead { tr { @for column in columns { th scope="col" class=[column.class()] { (column.name()) } } } }
+            thead { tr { @for column in columns { th scope="col" class=[column.css_class()] { (column.name()) } } } }
             tbody {
                 @for row in rows {
                     tr { @for (cell, column) in row.iter().zip(columns) {
-                        td class=[column.class()] data-name=(column.name()) { (cell) }
+                        td class=[column.css_class()] data-name=(column.name()) { (cell) }
                     } }
                 }
             }
@@ -195,7 +195,7 @@ fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) 
 }
 
 /// Renders a few labelled key metrics in large type.
-pub(crate) fn items(items: &[(&str, Markup)]) -> Markup {
+pub(crate) fn render_key_metrics(items: &[(&str, Markup)]) -> Markup {
     html! {
         dl.figures { @for (name, value) in items {
             div { dt { (name) } dd class=[is_long(value).then_some("long")] { (value) } }
@@ -213,12 +213,12 @@ fn is_long(value: &Markup) -> bool {
 }
 
 /// Renders the available actions. Each action's name expands to its form.
-pub(crate) fn content(content: &Markup) -> Markup {
+pub(crate) fn render_action_row(content: &Markup) -> Markup {
     html! { div.acts { (content) } }
 }
 
 /// Renders an irreversible action behind a confirmation: its name expands to the button that performs it.
-pub(crate) fn confirmation(name: &str, form: &Markup) -> Markup {
+pub(crate) fn render_confirmable_action(name: &str, form: &Markup) -> Markup {
     html! { details.sure { summary { (name) } (form) } }
 }
 
@@ -231,7 +231,7 @@ pub(crate) enum Severity {
 }
 
 /// Renders a prominent message.
-pub(crate) fn message(severity: Severity, text: &Markup) -> Markup {
+pub(crate) fn render_message(severity: Severity, text: &Markup) -> Markup {
     let class = match severity {
         Severity::Success => "message good",
         Severity::Warning => "message careful",

@@ -2,7 +2,7 @@
 //!
 //! Pages are rendered on the server, one request per page. [`routes`] returns all of them, under `/console/`.
 //! They access their environment through [`Host`]: either a cluster node or an in-process ledger
-//! ([`Embedded`]). They read and write through [`fen_connection::Connection`] as the logged-in user, so
+//! ([`EmbeddedHost`]). They read and write through [`fen_connection::Connection`] as the logged-in user, so
 //! authorisation happens in one place, outside the console.
 //!
 //! | module | purpose |
@@ -47,9 +47,9 @@ mod staff;
 mod submitted_forms;
 mod sum_cache;
 
-pub use embedded::Embedded;
+pub use embedded::EmbeddedHost;
 pub use host::{Credential, Host, User, all_permissions};
-pub use logins::{Login, Logins};
+pub use logins::{Login, LoginStore};
 pub use staff::services;
 
 use axum::Router;
@@ -61,7 +61,7 @@ use axum::routing::{any, get};
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use session::Site;
+use session::ConsoleState;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,15 +74,15 @@ const FORM_BYTES_MAX: usize = 48 << 20;
 /// The delay after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-const STYLE: &str = include_str!("assets/style.css");
-const ICON: &str = include_str!("assets/icon.svg");
-const LIVE: &str = include_str!("assets/live.js");
+const STYLESHEET_CSS: &str = include_str!("assets/style.css");
+const ICON_SVG: &str = include_str!("assets/icon.svg");
+const LIVE_SCRIPT_JS: &str = include_str!("assets/live.js");
 
 /// Returns all pages of the console, under `/console/`.
-pub fn routes(host: Arc<dyn Host>, logins: Arc<Logins>) -> Router {
+pub fn routes(host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
     staff::clean_up_uploads(&host);
     let (sums, lookups, recent_customers, done_forms, settings) = Default::default();
-    let site = Site { host, logins, sums, lookups, recent_customers, done_forms, settings };
+    let site = ConsoleState { host, logins, sums, lookups, recent_customers, done_forms, settings };
     let pages = Router::new()
         .merge(auth::routes())
         .merge(operators::routes())
@@ -91,9 +91,15 @@ pub fn routes(host: Arc<dyn Host>, logins: Arc<Logins>) -> Router {
         .layer(middleware::from_fn_with_state(site.clone(), auth::auth_middleware))
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX));
     Router::new()
-        .route("/console/style.css", get(|| async { asset("text/css; charset=utf-8", STYLE) }))
-        .route("/console/icon.svg", get(|| async { asset("image/svg+xml", ICON) }))
-        .route("/console/live.js", get(|| async { asset("text/javascript; charset=utf-8", LIVE) }))
+        .route(
+            "/console/style.css",
+            get(|| async { serve_static_asset("text/css; charset=utf-8", STYLESHEET_CSS) }),
+        )
+        .route("/console/icon.svg", get(|| async { serve_static_asset("image/svg+xml", ICON_SVG) }))
+        .route(
+            "/console/live.js",
+            get(|| async { serve_static_asset("text/javascript; charset=utf-8", LIVE_SCRIPT_JS) }),
+        )
         .merge(pages)
         .with_state(site)
 }
@@ -116,7 +122,7 @@ pub async fn serve(listener: TcpListener, pages: Router) -> Infallible {
 }
 
 /// Serves a static asset shared by all pages. Its URL changes with each release.
-fn asset(content_type: &'static str, text: &'static str) -> impl IntoResponse {
+fn serve_static_asset(content_type: &'static str, text: &'static str) -> impl IntoResponse {
     let cache_control = HeaderValue::from_static("public, max-age=86400");
     let no_sniff = HeaderValue::from_static("nosniff");
     let content_type = HeaderValue::from_static(content_type);

@@ -1,7 +1,7 @@
 //! One-time links and the logins created from them, held in memory. Cluster nodes replicate logins to each
 //! other, so that a login outlives the node that created it.
 
-use crate::cookies::hex;
+use crate::cookies::encode_hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
@@ -34,7 +34,7 @@ pub struct Login {
 /// The local state of a login.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum LoginState {
-    Active(Holder),
+    Active(LoginHolder),
     Ended,
     /// Unknown here; another node may know it.
     Unknown,
@@ -42,14 +42,14 @@ pub(crate) enum LoginState {
 
 /// The store of links and logins. See the module documentation.
 #[derive(Default)]
-pub struct Logins {
+pub struct LoginStore {
     links: Mutex<StoredLogins>,
     logins: Mutex<StoredLogins>,
 }
 
 /// The holder of a link or login.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Holder {
+pub(crate) struct LoginHolder {
     /// The principal's name in the cluster; empty if anonymous.
     pub(crate) principal: String,
     /// The certificate with which the link was requested.
@@ -59,14 +59,14 @@ pub(crate) struct Holder {
 /// Entries keyed by the hash of the browser's secret, so that comparisons leak nothing through timing. An
 /// entry without a holder is a tombstone for a login that ended early, so that another node cannot revive it.
 #[derive(Default)]
-struct StoredLogins(HashMap<String, (Option<Holder>, Instant)>);
+struct StoredLogins(HashMap<String, (Option<LoginHolder>, Instant)>);
 
-fn hash(secret: &str) -> String {
-    hex(&Sha256::digest(secret))
+fn hash_secret(secret: &str) -> String {
+    encode_hex(&Sha256::digest(secret))
 }
 
 impl StoredLogins {
-    fn insert(&mut self, hash: String, holder: Option<Holder>, lifetime: Duration) {
+    fn insert(&mut self, hash: String, holder: Option<LoginHolder>, lifetime: Duration) {
         let now = Instant::now();
         self.0.retain(|_, (_, expires_at)| *expires_at > now);
         if self.0.len() >= ENTRIES_MAX {
@@ -77,9 +77,9 @@ impl StoredLogins {
         self.0.insert(hash, (holder, now + lifetime));
     }
 
-    fn add(&mut self, holder: Holder, lifetime: Duration) -> String {
+    fn issue_secret(&mut self, holder: LoginHolder, lifetime: Duration) -> String {
         let secret = Uuid::new_v4().simple().to_string();
-        self.insert(hash(&secret), Some(holder), lifetime);
+        self.insert(hash_secret(&secret), Some(holder), lifetime);
         secret
     }
 
@@ -93,8 +93,8 @@ impl StoredLogins {
 }
 
 impl Login {
-    fn holder(&self) -> Option<Holder> {
-        Some(Holder { principal: self.who.clone()?, certificate: self.certificate.clone() })
+    fn holder(&self) -> Option<LoginHolder> {
+        Some(LoginHolder { principal: self.who.clone()?, certificate: self.certificate.clone() })
     }
 }
 
@@ -102,61 +102,62 @@ fn lock_store(store: &Mutex<StoredLogins>) -> std::sync::MutexGuard<'_, StoredLo
     store.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Logins {
+impl LoginStore {
     /// Creates a link that logs in one browser, once, and returns its path on this console. The login is
     /// anonymous if `principal` is empty.
-    pub fn link(&self, state_of: &str) -> String {
+    pub fn create_login_link(&self, state_of: &str) -> String {
         self.link_with_certificate(state_of, None)
     }
 
     /// Creates a link for the holder of a certificate. The link and the login are valid only as long as the
     /// certificate.
     pub fn link_with_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
-        let holder = Holder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
-        format!("/console/login/{}", lock_store(&self.links).add(holder, LINK_LIFETIME))
+        let holder =
+            LoginHolder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
+        format!("/console/login/{}", lock_store(&self.links).issue_secret(holder, LINK_LIFETIME))
     }
 
     /// Returns the holder of a link, if the link is still valid.
-    pub(crate) fn holder_of_link(&self, secret: &str) -> Option<Holder> {
-        lock_store(&self.links).lookup(&hash(secret))?.holder()
+    pub(crate) fn holder_of_link(&self, secret: &str) -> Option<LoginHolder> {
+        lock_store(&self.links).lookup(&hash_secret(secret))?.holder()
     }
 
     /// Redeems a link. Returns the browser's session secret and the login to replicate to other nodes.
-    pub(crate) fn redeem(&self, secret: &str) -> Option<(String, Login)> {
+    pub(crate) fn redeem_link(&self, secret: &str) -> Option<(String, Login)> {
         let mut links = lock_store(&self.links);
-        let link = hash(secret);
+        let link = hash_secret(secret);
         let holder = links.lookup(&link)?.holder()?;
         links.0.remove(&link);
         let mut logins = lock_store(&self.logins);
-        let session_secret = logins.add(holder, LOGIN_LIFETIME);
-        let login = logins.lookup(&hash(&session_secret))?;
+        let session_secret = logins.issue_secret(holder, LOGIN_LIFETIME);
+        let login = logins.lookup(&hash_secret(&session_secret))?;
         Some((session_secret, login))
     }
 
     /// Returns the state of the login with this session secret.
-    pub(crate) fn state_of(&self, session_secret: &str) -> LoginState {
-        match lock_store(&self.logins).lookup(&hash(session_secret)) {
+    pub(crate) fn login_state(&self, session_secret: &str) -> LoginState {
+        match lock_store(&self.logins).lookup(&hash_secret(session_secret)) {
             Some(login) => login.holder().map_or(LoginState::Ended, LoginState::Active),
             None => LoginState::Unknown,
         }
     }
 
     /// Logs out, and returns the update to replicate to other nodes.
-    pub(crate) fn end(&self, session_secret: &str) -> Option<Login> {
-        let (mut logins, hash) = (lock_store(&self.logins), hash(session_secret));
+    pub(crate) fn log_out(&self, session_secret: &str) -> Option<Login> {
+        let (mut logins, hash) = (lock_store(&self.logins), hash_secret(session_secret));
         let (holder, _) = logins.0.get_mut(&hash)?;
         *holder = None;
         logins.lookup(&hash)
     }
 
     /// Returns the hash by which other nodes identify a login.
-    pub(crate) fn hash_of(session_secret: &str) -> String {
-        hash(session_secret)
+    pub(crate) fn session_hash(session_secret: &str) -> String {
+        hash_secret(session_secret)
     }
 
     /// Records that no node knows this login.
     pub(crate) fn mark_unknown(&self, session_secret: &str) {
-        lock_store(&self.logins).insert(hash(session_secret), None, UNKNOWN_CACHE_TTL);
+        lock_store(&self.logins).insert(hash_secret(session_secret), None, UNKNOWN_CACHE_TTL);
     }
 
     /// Returns the local state of a login, for another node.
@@ -179,47 +180,51 @@ impl Logins {
 mod tests {
     use super::*;
 
-    fn li() -> Holder {
-        Holder { principal: "person/li".to_owned(), certificate: None }
+    fn sample_holder() -> LoginHolder {
+        LoginHolder { principal: "person/li".to_owned(), certificate: None }
     }
 
     #[test]
     fn login_carries_the_certificate_of_its_link() {
-        let (local, remote) = (Logins::default(), Logins::default());
+        let (local, remote) = (LoginStore::default(), LoginStore::default());
         let link = local.link_with_certificate("person/li", Some("17:ca"));
-        let holder = Holder { certificate: Some("17:ca".to_owned()), ..li() };
+        let holder = LoginHolder { certificate: Some("17:ca".to_owned()), ..sample_holder() };
         let secret = link.rsplit('/').next().unwrap();
         assert_eq!(local.holder_of_link(secret), Some(holder.clone()));
-        let (session_secret, login) = local.redeem(secret).unwrap();
+        let (session_secret, login) = local.redeem_link(secret).unwrap();
         remote.apply_replicated(&serde_json::from_str(&serde_json::to_string(&login).unwrap()).unwrap());
         assert_eq!(
-            (local.state_of(&session_secret), remote.state_of(&session_secret)),
+            (local.login_state(&session_secret), remote.login_state(&session_secret)),
             (LoginState::Active(holder.clone()), LoginState::Active(holder))
         );
     }
 
     #[test]
     fn link_is_single_use() {
-        let logins = Logins::default();
-        let link = logins.link("person/li");
+        let logins = LoginStore::default();
+        let link = logins.create_login_link("person/li");
         let secret = link.rsplit('/').next().unwrap();
-        let (session_secret, _) = logins.redeem(secret).unwrap();
-        assert_eq!(logins.state_of(&session_secret), LoginState::Active(li()));
-        assert_eq!((logins.redeem(secret), logins.state_of(secret)), (None, LoginState::Unknown));
-        logins.end(&session_secret);
-        assert_eq!(logins.state_of(&session_secret), LoginState::Ended);
+        let (session_secret, _) = logins.redeem_link(secret).unwrap();
+        assert_eq!(logins.login_state(&session_secret), LoginState::Active(sample_holder()));
+        assert_eq!((logins.redeem_link(secret), logins.login_state(secret)), (None, LoginState::Unknown));
+        logins.log_out(&session_secret);
+        assert_eq!(logins.login_state(&session_secret), LoginState::Ended);
     }
 
     #[test]
     fn replicated_login_is_valid_until_it_ends() {
-        let (local, remote) = (Logins::default(), Logins::default());
-        let link = local.link("person/li");
-        let (session_secret, login) = local.redeem(link.rsplit('/').next().unwrap()).unwrap();
-        assert_eq!(remote.state_of(&session_secret), LoginState::Unknown);
+        let (local, remote) = (LoginStore::default(), LoginStore::default());
+        let link = local.create_login_link("person/li");
+        let (session_secret, login) = local.redeem_link(link.rsplit('/').next().unwrap()).unwrap();
+        assert_eq!(remote.login_state(&session_secret), LoginState::Unknown);
         remote.apply_replicated(&login);
-        assert_eq!(remote.state_of(&session_secret), LoginState::Active(li()));
-        remote.apply_replicated(&local.end(&session_secret).unwrap());
+        assert_eq!(remote.login_state(&session_secret), LoginState::Active(sample_holder()));
+        remote.apply_replicated(&local.log_out(&session_secret).unwrap());
         remote.apply_replicated(&login);
-        assert_eq!(remote.state_of(&session_secret), LoginState::Ended, "an ended login must not be revived");
+        assert_eq!(
+            remote.login_state(&session_secret),
+            LoginState::Ended,
+            "an ended login must not be revived"
+        );
     }
 }

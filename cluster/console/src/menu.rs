@@ -14,40 +14,47 @@ const CLUSTER_ONLY_PATHS: [&str; 5] =
     ["/console/cluster", "/console/nodes", "/console/events", "/console/proposals", "/console/audit"];
 
 /// Returns the menu's groups with their entries, in display order. The first group has no heading.
-fn groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
-    const TOTALS: &[Permission] = &[Permission::ReadAggregates];
-    const CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
+fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
+    const NEEDS_READ_AGGREGATES: &[Permission] = &[Permission::ReadAggregates];
+    const NEEDS_READ_CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
     // Statements also read individual transfers, such as late entries.
-    const LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
-    const ANYONE: &[Permission] = &[Permission::Anyone];
-    const FILES: &[Permission] = &[Permission::ReadFiles];
-    const ACCESS: &[Permission] = &[Permission::ReadAccess];
-    const NODES: &[Permission] = &[Permission::RunNodes];
-    const STAFF: &[Permission] = &[Permission::View];
+    const NEEDS_READ_LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
+    const NEEDS_NO_ROLE: &[Permission] = &[Permission::Anyone];
+    const NEEDS_READ_FILES: &[Permission] = &[Permission::ReadFiles];
+    const NEEDS_READ_ACCESS: &[Permission] = &[Permission::ReadAccess];
+    const NEEDS_RUN_NODES: &[Permission] = &[Permission::RunNodes];
+    const NEEDS_VIEW: &[Permission] = &[Permission::View];
     let MessageCatalog { frame, staff, operators, reports, collections, .. } = messages;
-    let start = vec![("/console/", frame.home, ANYONE), ("/console/dashboard", reports.dashboard, TOTALS)];
-    let customers =
-        vec![("/console/customers", staff.customers, CUSTOMERS), ("/console/files", staff.files, FILES)];
+    let start = vec![
+        ("/console/", frame.home, NEEDS_NO_ROLE),
+        ("/console/dashboard", reports.dashboard, NEEDS_READ_AGGREGATES),
+    ];
+    let customers = vec![
+        ("/console/customers", staff.customers, NEEDS_READ_CUSTOMERS),
+        ("/console/files", staff.files, NEEDS_READ_FILES),
+    ];
     let lending = vec![
-        ("/console/collections", collections.title, CUSTOMERS),
-        ("/console/portfolio", staff.portfolio, TOTALS),
-        ("/console/reports", reports.portfolio_reports, TOTALS),
-        ("/console/products", staff.products, TOTALS),
+        ("/console/collections", collections.title, NEEDS_READ_CUSTOMERS),
+        ("/console/portfolio", staff.portfolio, NEEDS_READ_AGGREGATES),
+        ("/console/reports", reports.portfolio_reports, NEEDS_READ_AGGREGATES),
+        ("/console/products", staff.products, NEEDS_READ_AGGREGATES),
     ];
     let accounting = vec![
-        ("/console/balance-sheet", reports.balance_sheet, LEDGER),
-        ("/console/income-statement", reports.income_statement, LEDGER),
-        ("/console/trial-balance", staff.trial_balance, TOTALS),
-        ("/console/journal", reports.journal, LEDGER),
-        ("/console/vouchers", reports.vouchers, CUSTOMERS),
-        ("/console/day-end", staff.day_end, STAFF),
+        ("/console/balance-sheet", reports.balance_sheet, NEEDS_READ_LEDGER),
+        ("/console/income-statement", reports.income_statement, NEEDS_READ_LEDGER),
+        ("/console/trial-balance", staff.trial_balance, NEEDS_READ_AGGREGATES),
+        ("/console/journal", reports.journal, NEEDS_READ_LEDGER),
+        ("/console/vouchers", reports.vouchers, NEEDS_READ_CUSTOMERS),
+        ("/console/day-end", staff.day_end, NEEDS_VIEW),
     ];
-    let controls =
-        vec![("/console/proposals", staff.proposals, STAFF), ("/console/audit", staff.audit, ACCESS)];
+    let controls = vec![
+        ("/console/proposals", staff.proposals, NEEDS_VIEW),
+        ("/console/audit", staff.audit, NEEDS_READ_ACCESS),
+    ];
     let operations = vec![
-        ("/console/cluster", operators.overview, NODES),
-        ("/console/nodes", operators.nodes, NODES),
-        ("/console/events", operators.events, NODES),
+        ("/console/cluster", operators.overview, NEEDS_RUN_NODES),
+        ("/console/nodes", operators.nodes, NEEDS_RUN_NODES),
+        ("/console/events", operators.events, NEEDS_RUN_NODES),
     ];
     [
         ("", start),
@@ -59,13 +66,13 @@ fn groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
     ]
 }
 
-pub(crate) fn menu(session: &Session) -> Markup {
+pub(crate) fn render_menu(session: &Session) -> Markup {
     let messages = session.messages();
-    let mut groups = groups(messages);
+    let mut groups = menu_groups(messages);
     for (_, entries) in &mut groups {
         entries.retain(|(path, _, permissions)| {
             (session.cluster.is_some() || !CLUSTER_ONLY_PATHS.contains(path))
-                && permissions.iter().all(|permission| session.may(*permission))
+                && permissions.iter().all(|permission| session.has_permission(*permission))
         });
     }
     html! {
@@ -93,7 +100,7 @@ fn interbank_group(session: &Session) -> Markup {
         ("/lists/in_doubt", frame.interbank_in_doubt),
     ];
     html! {
-        @if let Some(url) = settings.interbank_url().filter(|_| session.may(Permission::ReadCustomers)) {
+        @if let Some(url) = settings.interbank_url().filter(|_| session.has_permission(Permission::ReadCustomers)) {
             div {
                 p { (frame.interbank) }
                 ul { @for (path, name) in entries { li { a href=(format!("{url}{path}")) { (name) } } } }

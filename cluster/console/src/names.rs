@@ -19,7 +19,7 @@ const PLACEHOLDER_START: &str = "<!--customer ";
 const PLACEHOLDER_END: &str = "-->";
 
 /// Returns the placeholder for a customer's name.
-pub(crate) fn name_of(customer: u64) -> Markup {
+pub(crate) fn name_placeholder(customer: u64) -> Markup {
     PreEscaped(format!("{PLACEHOLDER_START}{customer}{PLACEHOLDER_END}"))
 }
 
@@ -45,11 +45,11 @@ fn replace_placeholders(page: &str, names: &HashMap<u64, String>) -> String {
 }
 
 /// Inserts customer names into an HTML response.
-pub(crate) async fn fill(session: &Session, response: Response) -> Response {
+pub(crate) async fn insert_customer_names(session: &Session, response: Response) -> Response {
     let content_type =
         response.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
     if !content_type.is_some_and(|content_type| content_type.starts_with("text/html"))
-        || !session.may(Permission::ReadCustomers)
+        || !session.has_permission(Permission::ReadCustomers)
     {
         return response;
     }
@@ -60,7 +60,7 @@ pub(crate) async fn fill(session: &Session, response: Response) -> Response {
     if customers.is_empty() {
         return Response::from_parts(head, Body::from(page));
     }
-    let names = session.query_customers(move |file| file.names(&customers)).await;
+    let names = session.query_customers(move |file| file.lookup_names(&customers)).await;
     let names = names.ok().flatten().unwrap_or_default();
     head.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(head, Body::from(replace_placeholders(&String::from_utf8_lossy(&page), &names)))
@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn names_replace_placeholders_and_are_escaped() {
-        let page = html! { p { "1" (name_of(1)) ", 2" (name_of(2)) " <!--customer 3-->" } }.into_string();
+        let page = html! { p { "1" (name_placeholder(1)) ", 2" (name_placeholder(2)) " <!--customer 3-->" } }
+            .into_string();
         assert_eq!(
             placeholder_customers(&page),
             [1, 2].into(),

@@ -10,23 +10,23 @@ mod hour;
 mod nodes;
 mod overview;
 
-pub(crate) use overview::overview;
+pub(crate) use overview::render_overview;
 
 use crate::route::{get, post};
-use crate::session::Site;
+use crate::session::ConsoleState;
 use axum::Router;
 
 /// Returns the routes of the operator pages.
-pub(crate) fn routes() -> Router<Site> {
+pub(crate) fn routes() -> Router<ConsoleState> {
     Router::new()
-        .route("/console/cluster", get(overview::page))
-        .route("/console/nodes", get(nodes::page))
-        .route("/console/nodes/drain", post(changes::drain))
-        .route("/console/nodes/transfer", post(changes::transfer))
+        .route("/console/cluster", get(overview::overview_page))
+        .route("/console/nodes", get(nodes::nodes_page))
+        .route("/console/nodes/drain", post(changes::drain_node))
+        .route("/console/nodes/transfer", post(changes::transfer_leadership))
         .route("/console/nodes/move", post(changes::move_replica))
         .route("/console/nodes/shard", post(changes::add_shard))
         .route("/console/nodes/add", post(changes::add_node))
         .route("/console/nodes/remove", post(changes::remove_node))
-        .route("/console/nodes/upgrade", post(changes::upgrade))
-        .route("/console/events", get(events::page))
+        .route("/console/nodes/upgrade", post(changes::upgrade_cluster))
+        .route("/console/events", get(events::events_page))
 }

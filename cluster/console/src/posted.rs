@@ -1,6 +1,6 @@
 //! Forms submitted from console pages, and the flash message shown on the next page.
 
-use crate::cookies::{FLASH_COOKIE, hex, set_cookie};
+use crate::cookies::{FLASH_COOKIE, encode_hex, set_cookie};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::session::Session;
@@ -20,12 +20,12 @@ const FLASH_BYTES_MAX: usize = 1_500;
 pub(crate) struct PostedForm {
     pub(crate) session: Session,
     fields: Vec<(String, String)>,
-    files: Vec<Upload>,
+    files: Vec<UploadedFile>,
 }
 
 /// A file uploaded with a form.
 #[derive(Clone, Debug)]
-pub(crate) struct Upload {
+pub(crate) struct UploadedFile {
     /// The name of the form field.
     field: String,
     /// The file name given by the client.
@@ -35,7 +35,7 @@ pub(crate) struct Upload {
 
 impl PostedForm {
     /// Returns a field's trimmed value, or an empty string if the field is absent.
-    pub(crate) fn text(&self, name: &str) -> &str {
+    pub(crate) fn field_text(&self, name: &str) -> &str {
         self.fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.trim())
     }
 
@@ -50,7 +50,7 @@ impl PostedForm {
     /// # Errors
     /// Returns an error if the form has no id.
     pub(crate) fn id(&self) -> Result<u128, Error> {
-        let id: Option<Uuid> = self.text("id").parse().ok();
+        let id: Option<Uuid> = self.field_text("id").parse().ok();
         id.map(|id| id.as_u128())
             .filter(|id| *id != 0)
             .ok_or_else(|| Error::bad_request(MessageCatalog::current().errors.no_id))
@@ -63,7 +63,7 @@ impl PostedForm {
     /// Returns an error if the form has no id, or is too old for its state to be known.
     pub(crate) fn already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
         let messages = MessageCatalog::current();
-        match self.session.done_forms.state(&self.session.principal, self.id()?) {
+        match self.session.done_forms.form_state(&self.session.principal, self.id()?) {
             FormState::New => Ok(None),
             FormState::Done => {
                 Ok(Some(redirect_with_flash(&self.session, return_path, messages.staff.already_processed)))
@@ -75,7 +75,7 @@ impl PostedForm {
     /// Marks the form as processed: see [`PostedForm::already_processed`].
     pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
-            self.session.done_forms.record(&self.session.principal, form);
+            self.session.done_forms.record_processed(&self.session.principal, form);
         }
     }
 
@@ -83,8 +83,8 @@ impl PostedForm {
     ///
     /// # Errors
     /// Returns an error if the field is not a number.
-    pub(crate) fn number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
-        let text = self.text(name);
+    pub(crate) fn parse_number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
+        let text = self.field_text(name);
         text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is not a whole number")))
     }
 
@@ -92,7 +92,7 @@ impl PostedForm {
     ///
     /// # Errors
     /// Returns an error if any value is not a number.
-    pub(crate) fn numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
+    pub(crate) fn parse_numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
         let texts = self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.trim());
         let number = |text: &str| {
             text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is not a whole number")))
@@ -101,19 +101,19 @@ impl PostedForm {
     }
 
     /// Returns an uploaded file, if one was selected.
-    pub(crate) fn file(&self, name: &str) -> Option<&Upload> {
+    pub(crate) fn uploaded_file(&self, name: &str) -> Option<&UploadedFile> {
         self.files.iter().find(|file| file.field == name && !file.name.is_empty())
     }
 
     /// Parses the fields of a URL-encoded form without checking the sender.
-    pub(crate) async fn fields(request: Request) -> Result<Vec<(String, String)>, Error> {
+    pub(crate) async fn parse_unverified_fields(request: Request) -> Result<Vec<(String, String)>, Error> {
         let fields = Form::<Vec<(String, String)>>::from_request(request, &()).await;
         fields.map(|Form(fields)| fields).map_err(|error| Error::bad_request(error.to_string()))
     }
 
     /// Parses the form and verifies its token. The future is boxed so that its code is not duplicated in
     /// every form handler.
-    pub(crate) fn of(request: Request) -> BoxFuture<'static, Result<Self, Error>> {
+    pub(crate) fn parse_and_verify(request: Request) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(Self::read(request))
     }
 
@@ -125,17 +125,17 @@ impl PostedForm {
             if content_type.is_some_and(|content_type| content_type.starts_with("multipart/form-data")) {
                 read_multipart(request).await?
             } else {
-                (Self::fields(request).await?, Vec::new())
+                (Self::parse_unverified_fields(request).await?, Vec::new())
             };
         let posted = Self { session, fields, files };
-        if posted.text("form") != posted.session.token() {
+        if posted.field_text("form") != posted.session.csrf_token() {
             return Err(Error::invalid_form_token());
         }
         Ok(posted)
     }
 }
 
-async fn read_multipart(request: Request) -> Result<(Vec<(String, String)>, Vec<Upload>), Error> {
+async fn read_multipart(request: Request) -> Result<(Vec<(String, String)>, Vec<UploadedFile>), Error> {
     let bad_request = |error: &dyn std::fmt::Display| Error::bad_request(error.to_string());
     let mut form = Multipart::from_request(request, &()).await.map_err(|error| bad_request(&error))?;
     let (mut fields, mut files) = (Vec::new(), Vec::new());
@@ -144,7 +144,7 @@ async fn read_multipart(request: Request) -> Result<(Vec<(String, String)>, Vec<
         let name = part.file_name().map(str::to_owned);
         let bytes = part.bytes().await.map_err(|error| bad_request(&error.body_text()))?;
         match name {
-            Some(name) => files.push(Upload { field, name, bytes }),
+            Some(name) => files.push(UploadedFile { field, name, bytes }),
             None => fields.push((field, String::from_utf8_lossy(&bytes).into_owned())),
         }
     }
@@ -155,16 +155,16 @@ impl<S: Sync> FromRequest<S> for PostedForm {
     type Rejection = Error;
 
     async fn from_request(request: Request, _state: &S) -> Result<Self, Error> {
-        Self::of(request).await
+        Self::parse_and_verify(request).await
     }
 }
 
 /// Redirects after a successful action to a page that shows a flash message at the top. Reloading that page
 /// does not repeat the action.
 pub(crate) fn redirect_with_flash(session: &Session, to: &str, flash: &str) -> Response {
-    session.sums.invalidate(&session.principal);
+    session.sums.invalidate_for_user(&session.principal);
     let mut response = Redirect::to(to).into_response();
     let end = flash.floor_char_boundary(FLASH_BYTES_MAX);
-    set_cookie(&mut response, FLASH_COOKIE, &hex(&flash.as_bytes()[..end]), session.host.is_secure());
+    set_cookie(&mut response, FLASH_COOKIE, &encode_hex(&flash.as_bytes()[..end]), session.host.is_secure());
     response
 }

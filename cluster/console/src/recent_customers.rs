@@ -14,7 +14,7 @@ pub(crate) struct RecentCustomers(Mutex<HashMap<String, VecDeque<u64>>>);
 
 impl RecentCustomers {
     /// Records that a user viewed a customer.
-    pub(crate) fn record(&self, principal: &str, customer: u64) {
+    pub(crate) fn record_view(&self, principal: &str, customer: u64) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if all.len() >= USERS_MAX && !all.contains_key(principal) {
             all.clear();
@@ -39,7 +39,7 @@ mod tests {
     #[test]
     fn recent_customers_are_per_user_and_deduplicated() {
         let recent = RecentCustomers::default();
-        (1..=12).chain([5]).for_each(|customer| recent.record("anna", customer));
+        (1..=12).chain([5]).for_each(|customer| recent.record_view("anna", customer));
         assert_eq!(recent.for_user("anna"), [5, 12, 11, 10, 9, 8, 7, 6, 4, 3]);
         assert!(recent.for_user("bo").is_empty());
     }

@@ -1,7 +1,7 @@
 //! Type-erased routes. Without erasure, the entire request pipeline would be compiled separately for each
 //! handler.
 
-use crate::session::Site;
+use crate::session::ConsoleState;
 use axum::extract::Request;
 use axum::handler::Handler;
 use axum::response::Response;
@@ -11,30 +11,32 @@ use std::sync::Arc;
 
 /// A type-erased handler.
 #[derive(Clone)]
-struct ErasedHandler(Arc<dyn Fn(Request, Site) -> BoxFuture<'static, Response> + Send + Sync>);
+struct ErasedHandler(Arc<dyn Fn(Request, ConsoleState) -> BoxFuture<'static, Response> + Send + Sync>);
 
-impl Handler<(), Site> for ErasedHandler {
+impl Handler<(), ConsoleState> for ErasedHandler {
     type Future = BoxFuture<'static, Response>;
 
-    fn call(self, request: Request, site: Site) -> Self::Future {
+    fn call(self, request: Request, site: ConsoleState) -> Self::Future {
         (self.0)(request, site)
     }
 }
 
-fn erase<T>(handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>) -> ErasedHandler {
+fn erase_handler_type<T>(
+    handler: impl Handler<T, ConsoleState, Future = BoxFuture<'static, Response>>,
+) -> ErasedHandler {
     ErasedHandler(Arc::new(move |request, site| handler.clone().call(request, site)))
 }
 
 /// Creates a GET route for a page.
 pub(crate) fn get<T>(
-    handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>,
-) -> MethodRouter<Site> {
-    routing::get(erase(handler))
+    handler: impl Handler<T, ConsoleState, Future = BoxFuture<'static, Response>>,
+) -> MethodRouter<ConsoleState> {
+    routing::get(erase_handler_type(handler))
 }
 
 /// Creates a POST route for a form.
 pub(crate) fn post<T>(
-    handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>,
-) -> MethodRouter<Site> {
-    routing::post(erase(handler))
+    handler: impl Handler<T, ConsoleState, Future = BoxFuture<'static, Response>>,
+) -> MethodRouter<ConsoleState> {
+    routing::post(erase_handler_type(handler))
 }

@@ -11,15 +11,15 @@
 //! ```
 
 use crate::bank_settings::SettingsCache;
-use crate::cookies::hex;
+use crate::cookies::encode_hex;
 use crate::error::Error;
 use crate::host::Host;
 use crate::i18n::MessageCatalog;
-use crate::logins::Logins;
+use crate::logins::LoginStore;
 use crate::query;
 use crate::recent_customers::RecentCustomers;
 use crate::submitted_forms::SubmittedForms;
-use crate::sum_cache::{CachedSum, Calculation, Freshness, PageSums, WAIT_TIMEOUT};
+use crate::sum_cache::{AggregateFn, CachedSum, FreshnessPolicy, PageSums, WAIT_TIMEOUT};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use fen_access::role::{Permission, Permissions};
@@ -35,9 +35,9 @@ const LOOKUP_CACHE_TTL: Duration = Duration::from_mins(10);
 
 /// The console's shared state: its host and the current logins.
 #[derive(Clone)]
-pub(crate) struct Site {
+pub(crate) struct ConsoleState {
     pub(crate) host: Arc<dyn Host>,
-    pub(crate) logins: Arc<Logins>,
+    pub(crate) logins: Arc<LoginStore>,
     pub(crate) sums: Arc<PageSums>,
     pub(crate) lookups: Arc<PageSums>,
     pub(crate) recent_customers: Arc<RecentCustomers>,
@@ -50,14 +50,14 @@ pub(crate) struct Site {
 pub(crate) struct Session {
     /// The principal's name in the cluster, such as `person/clerk-1`; empty if anonymous.
     pub(crate) principal: String,
-    /// The ledger connection, with the user's permissions. Calls block: see [`Session::query`].
+    /// The ledger connection, with the user's permissions. Calls block: see [`Session::query_ledger`].
     pub(crate) books: Arc<dyn Connection>,
     /// The customer file, with the user's permissions; see [`Session::query_customers`].
     pub(crate) customers: Option<Arc<dyn CustomerFile>>,
     /// The cluster client, with the user's permissions; `None` for an embedded ledger.
     pub(crate) cluster: Option<Client>,
     pub(crate) host: Arc<dyn Host>,
-    /// Cached totals over all accounts: see [`Session::sum`].
+    /// Cached totals over all accounts: see [`Session::cached_aggregate`].
     pub(crate) sums: Arc<PageSums>,
     /// Cached lookups for individual pages: see [`Session::slow_lookup`].
     pub(crate) lookups: Arc<PageSums>,
@@ -65,7 +65,7 @@ pub(crate) struct Session {
     pub(crate) recent_customers: Arc<RecentCustomers>,
     /// See [`PostedForm::already_processed`](crate::posted::PostedForm::already_processed).
     pub(crate) done_forms: Arc<SubmittedForms>,
-    /// See [`Session::may`].
+    /// See [`Session::has_permission`].
     pub(crate) permissions: Permissions,
     /// The browser's secret for form tokens.
     pub(crate) form_secret: Arc<str>,
@@ -80,7 +80,7 @@ pub(crate) struct Session {
 impl Session {
     /// Returns whether the console offers this to the user. Each operation is authorised where it is
     /// executed.
-    pub(crate) fn may(&self, permission: Permission) -> bool {
+    pub(crate) fn has_permission(&self, permission: Permission) -> bool {
         self.permissions.has(permission)
     }
 
@@ -93,11 +93,11 @@ impl Session {
     ///
     /// # Errors
     /// Returns the error page if the query fails.
-    pub(crate) async fn query<T: Send + 'static>(
+    pub(crate) async fn query_ledger<T: Send + 'static>(
         &self,
         query: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<T, Error> {
-        query::run_query(self.books.clone(), query::erase_query(query)).await.map(query::result)
+        query::run_query(self.books.clone(), query::erase_query(query)).await.map(query::downcast_result)
     }
 
     /// Runs a customer file query on a blocking thread. Returns `None` if there is no customer file.
@@ -109,20 +109,20 @@ impl Session {
         query: impl FnOnce(&dyn CustomerFile) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<Option<T>, Error> {
         let Some(file) = self.customers.clone() else { return Ok(None) };
-        self.query(move |_books| query(&*file)).await.map(Some)
+        self.query_ledger(move |_books| query(&*file)).await.map(Some)
     }
 
     /// Runs and caches a query that scans all accounts or loans. `name` identifies the query in the cache.
     ///
     /// # Errors
     /// Returns the error page if the query fails.
-    pub(crate) async fn sum<T: Send + Sync + 'static>(
+    pub(crate) async fn cached_aggregate<T: Send + Sync + 'static>(
         &self,
         name: impl Into<String>,
-        validity: Freshness,
+        validity: FreshnessPolicy,
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
     ) -> Result<CachedSum<T>, Error> {
-        let compute: Calculation = Arc::new(move |books| Ok(Arc::new(query(books)?)));
+        let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let key = (self.principal.clone(), name.into());
         self.sums
             .get_or_calculate(&self.books, key, (validity, WAIT_TIMEOUT), compute)
@@ -140,8 +140,8 @@ impl Session {
         (name, started_at): (String, Instant),
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
     ) -> Result<CachedSum<T>, Error> {
-        let compute: Calculation = Arc::new(move |books| Ok(Arc::new(query(books)?)));
-        let validity = (Freshness::For(LOOKUP_CACHE_TTL), WAIT_TIMEOUT.max(started_at.elapsed() * 4));
+        let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
+        let validity = (FreshnessPolicy::For(LOOKUP_CACHE_TTL), WAIT_TIMEOUT.max(started_at.elapsed() * 4));
         self.lookups
             .get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute)
             .await
@@ -149,12 +149,12 @@ impl Session {
     }
 
     /// Returns the CSRF token for this session's forms.
-    pub(crate) fn token(&self) -> String {
+    pub(crate) fn csrf_token(&self) -> String {
         let mut hasher = Sha256::new();
         for part in [&*self.form_secret, "\n", &self.principal] {
             hasher.update(part.as_bytes());
         }
-        hex(&hasher.finalize()[..16])
+        encode_hex(&hasher.finalize()[..16])
     }
 }
 

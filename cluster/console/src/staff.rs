@@ -45,7 +45,7 @@ pub(crate) use files::clean_up_uploads;
 
 use crate::layout;
 use crate::route::{get, post};
-use crate::session::{Session, Site};
+use crate::session::{ConsoleState, Session};
 use axum::extract::Path;
 use axum::{Extension, Router};
 use maud::{Markup, html};
@@ -53,67 +53,70 @@ use serde_json::Value;
 
 fn product_actions(session: &Session, product: &Value) -> Markup {
     let id = product["id"].as_str().unwrap_or_default();
-    layout::content(
-        &html! { (repricing::offered(session, product)) (microfinance::cover_policy_form(session, id)) },
+    layout::render_action_row(
+        &html! { (repricing::render_form_if_permitted(session, product)) (microfinance::cover_policy_form(session, id)) },
     )
 }
 
 /// Renders a product with its forms, which themselves depend on the list of products.
 async fn product_page(session: Session, Path(product): Path<String>) -> forms::PageResult {
-    products::page(session, product, product_actions).await
+    products::product_page(session, product, product_actions).await
 }
 
 /// Returns the routes of the staff pages.
-pub(crate) fn routes() -> Router<Site> {
+pub(crate) fn routes() -> Router<ConsoleState> {
     Router::new()
-        .route("/console", get(home::page))
-        .route("/console/", get(home::page))
+        .route("/console", get(home::home_page))
+        .route("/console/", get(home::home_page))
         .route("/console/periods", post(period::close))
-        .route("/console/search", get(search::page))
+        .route("/console/search", get(search::search_page))
         .route("/console/customers", get(customer::start))
-        .route("/console/customers/{customer}", get(customer::page))
-        .route("/console/customers/{customer}/loans", post(lending::disburse))
-        .route("/console/customers/{customer}/details", post(details::change))
-        .route("/console/customers/{customer}/erase", post(details::erase))
+        .route("/console/customers/{customer}", get(customer::customer_page))
+        .route("/console/customers/{customer}/loans", post(lending::disburse_loan))
+        .route("/console/customers/{customer}/details", post(details::update_customer_details))
+        .route("/console/customers/{customer}/erase", post(details::erase_customer))
         .route("/console/accounts", post(customer::open))
-        .route("/console/accounts/{account}", get(account::page))
-        .route("/console/accounts/{account}/pay", post(transfer::pay))
-        .route("/console/accounts/{account}/reserve", post(transfer::reserve))
-        .route("/console/accounts/{account}/cash", post(transfer::cash))
+        .route("/console/accounts/{account}", get(account::account_page))
+        .route("/console/accounts/{account}/pay", post(transfer::handle_payment_form))
+        .route("/console/accounts/{account}/reserve", post(transfer::handle_reservation_form))
+        .route("/console/accounts/{account}/cash", post(transfer::handle_cash_form))
         .route("/console/accounts/{account}/standing", post(standing::create))
-        .route("/console/accounts/{account}/standing/cancel", post(standing::cancel))
+        .route("/console/accounts/{account}/standing/cancel", post(standing::cancel_standing_order))
         .route(
             "/console/accounts/{account}/{act}",
-            get(documents::account_document).merge(post(agreements::agree)),
+            get(documents::account_document).merge(post(agreements::handle_agreement_form)),
         )
-        .route("/console/transfers/{transfer}", get(transfer::page))
-        .route("/console/transfers/{transfer}/receipt.pdf", get(documents::receipt))
-        .route("/console/transfers/{transfer}/post", post(transfer::post))
-        .route("/console/transfers/{transfer}/release", post(transfer::release))
-        .route("/console/transfers/{transfer}/reverse", post(transfer::reverse))
-        .route("/console/loans/{loan}", get(loan::page))
-        .route("/console/loans/{loan}/quote", get(loan_quotes::quote))
+        .route("/console/transfers/{transfer}", get(transfer::transfer_page))
+        .route("/console/transfers/{transfer}/receipt.pdf", get(documents::download_receipt))
+        .route("/console/transfers/{transfer}/post", post(transfer::post_reservation))
+        .route("/console/transfers/{transfer}/release", post(transfer::void_reservation))
+        .route("/console/transfers/{transfer}/reverse", post(transfer::reverse_transfer))
+        .route("/console/loans/{loan}", get(loan::loan_page))
+        .route("/console/loans/{loan}/quote", get(loan_quotes::quote_page))
         .route(
             "/console/loans/{loan}/{act}",
             get(documents::loan_document).merge(post(loan_actions::handle_action)),
         )
-        .route("/console/files", get(files::page))
-        .route("/console/files/check", post(files::check))
+        .route("/console/files", get(files::files_page))
+        .route("/console/files/check", post(files::check_uploaded_file))
         .route("/console/files/submit", post(files::submit))
-        .route("/console/files/template/{name}", get(files::template))
+        .route("/console/files/template/{name}", get(files::download_template))
         .route("/console/files/{file}", get(files::file_page))
-        .route("/console/files/{file}/{what}", get(files::status_report).merge(post(files::decide)))
-        .route("/console/day-end", get(day_end::page).merge(post(day_end::close)))
-        .route("/console/portfolio", get(portfolio::page))
-        .route("/console/products", get(products::list))
+        .route(
+            "/console/files/{file}/{what}",
+            get(files::status_report).merge(post(files::handle_file_decision)),
+        )
+        .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::close)))
+        .route("/console/portfolio", get(portfolio::portfolio_page))
+        .route("/console/products", get(products::products_page))
         .route("/console/products/{product}", get(product_page))
         .route("/console/products/{product}/reprice", post(repricing::submit))
-        .route("/console/schedule", get(products::calculator))
-        .route("/console/trial-balance", get(trial_balance::page))
-        .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::line))
-        .route("/console/proposals", get(access::proposals))
-        .route("/console/proposals/{proposal}/{what}", post(access::decide))
-        .route("/console/audit", get(access::audit))
+        .route("/console/schedule", get(products::calculator_page))
+        .route("/console/trial-balance", get(trial_balance::trial_balance_page))
+        .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::line_accounts_page))
+        .route("/console/proposals", get(access::proposals_page))
+        .route("/console/proposals/{proposal}/{what}", post(access::decide_proposal))
+        .route("/console/audit", get(access::audit_page))
         .merge(accounting::routes())
         .merge(collections::routes())
         .merge(microfinance::routes())

@@ -16,7 +16,7 @@ const FORMS_MAX: usize = 65_536;
 type SentForm = (String, u128);
 
 #[derive(Default)]
-struct Forms {
+struct ProcessedFormSet {
     done: HashSet<SentForm>,
     order: VecDeque<SentForm>,
 }
@@ -25,7 +25,7 @@ struct Forms {
 pub(crate) struct SubmittedForms {
     /// A time-ordered id that marks when tracking started.
     since: Uuid,
-    forms: Mutex<Forms>,
+    forms: Mutex<ProcessedFormSet>,
 }
 
 impl Default for SubmittedForms {
@@ -44,7 +44,7 @@ pub(crate) enum FormState {
 }
 
 impl SubmittedForms {
-    pub(crate) fn state(&self, principal: &str, form: u128) -> FormState {
+    pub(crate) fn form_state(&self, principal: &str, form: u128) -> FormState {
         let is_done = {
             let forms = self.forms.lock().unwrap_or_else(PoisonError::into_inner);
             forms.done.contains(&(principal.to_owned(), form))
@@ -59,7 +59,7 @@ impl SubmittedForms {
         }
     }
 
-    pub(crate) fn record(&self, principal: &str, form: u128) {
+    pub(crate) fn record_processed(&self, principal: &str, form: u128) {
         let mut forms = self.forms.lock().unwrap_or_else(PoisonError::into_inner);
         let sent = (principal.to_owned(), form);
         if !forms.done.insert(sent.clone()) {
@@ -83,10 +83,13 @@ mod tests {
         let before = Uuid::now_v7().as_u128();
         let forms = SubmittedForms::default();
         let form = Uuid::now_v7().as_u128();
-        assert_eq!(forms.state("anna", form), FormState::New);
-        forms.record("anna", form);
-        assert_eq!([forms.state("anna", form), forms.state("bo", form)], [FormState::Done, FormState::New]);
-        assert_eq!(forms.state("anna", before), FormState::Unknown, "issued before the node started");
-        assert_eq!(forms.state("anna", 77), FormState::New, "an id chosen by a client program");
+        assert_eq!(forms.form_state("anna", form), FormState::New);
+        forms.record_processed("anna", form);
+        assert_eq!(
+            [forms.form_state("anna", form), forms.form_state("bo", form)],
+            [FormState::Done, FormState::New]
+        );
+        assert_eq!(forms.form_state("anna", before), FormState::Unknown, "issued before the node started");
+        assert_eq!(forms.form_state("anna", 77), FormState::New, "an id chosen by a client program");
     }
 }

@@ -29,13 +29,14 @@ const ERROR_TTL: Duration = Duration::from_secs(5);
 /// The user and the name of the query.
 type SumKey = (String, String);
 /// A type-erased aggregate, as in [`query`].
-type Value = Arc<dyn Any + Send + Sync>;
+type ErasedAggregate = Arc<dyn Any + Send + Sync>;
 /// A function that calculates an aggregate.
-pub(crate) type Calculation = Arc<dyn Fn(&dyn Connection) -> Result<Value, ConnectionError> + Send + Sync>;
+pub(crate) type AggregateFn =
+    Arc<dyn Fn(&dyn Connection) -> Result<ErasedAggregate, ConnectionError> + Send + Sync>;
 
 /// How long a cached aggregate stays fresh.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Freshness {
+pub(crate) enum FreshnessPolicy {
     /// Until the user changes something, or the refresh interval elapses.
     UntilChanged,
     /// For a fixed duration, regardless of changes.
@@ -50,8 +51,8 @@ pub(crate) struct CachedSum<T: ?Sized = dyn Any + Send + Sync> {
     pub(crate) is_refreshing: bool,
 }
 
-struct Calculated {
-    value: Value,
+struct CalculatedAggregate {
+    value: ErasedAggregate,
     /// When the calculation started. The value includes everything before that.
     started_at: Instant,
     duration: Duration,
@@ -61,7 +62,7 @@ struct Calculated {
 
 #[derive(Default)]
 struct SumEntry {
-    calculated: Option<Calculated>,
+    calculated: Option<CalculatedAggregate>,
     /// Closes when the running calculation finishes.
     in_flight: Option<watch::Receiver<()>>,
     /// The error of the last calculation, if it failed.
@@ -76,13 +77,13 @@ struct SumCache {
 }
 
 impl SumCache {
-    fn changes(&self, user: &str) -> u64 {
+    fn change_count(&self, user: &str) -> u64 {
         self.changes.get(user).copied().unwrap_or(0)
     }
 }
 
 enum SumLookup {
-    Hit(Value, Duration),
+    Hit(ErasedAggregate, Duration),
     /// Another task is calculating it.
     InFlight(watch::Receiver<()>),
     /// The caller must calculate it and then drop this sender.
@@ -95,7 +96,7 @@ pub(crate) struct PageSums(Mutex<SumCache>);
 
 impl PageSums {
     /// Records that a user changed something, which makes their cached aggregates stale.
-    pub(crate) fn invalidate(&self, user: &str) {
+    pub(crate) fn invalidate_for_user(&self, user: &str) {
         *self.lock().changes.entry(user.to_owned()).or_default() += 1;
     }
 
@@ -104,9 +105,14 @@ impl PageSums {
     }
 
     /// Looks up the aggregate for a request made at the given time.
-    fn lookup(&self, key: &SumKey, freshness: Freshness, requested_at: Instant) -> Result<SumLookup, Error> {
+    fn lookup(
+        &self,
+        key: &SumKey,
+        freshness: FreshnessPolicy,
+        requested_at: Instant,
+    ) -> Result<SumLookup, Error> {
         let mut cache = self.lock();
-        let changes = cache.changes(&key.0);
+        let changes = cache.change_count(&key.0);
         let is_live = |entry: &SumEntry| {
             entry.in_flight.as_ref().is_some_and(is_running)
                 || entry
@@ -129,10 +135,10 @@ impl PageSums {
             let age = calculated.started_at.elapsed();
             let is_fresh = calculated.started_at >= requested_at
                 || match freshness {
-                    Freshness::UntilChanged => {
+                    FreshnessPolicy::UntilChanged => {
                         calculated.changes == changes && age <= calculated.duration * REFRESH_FACTOR
                     }
-                    Freshness::For(ttl) => age <= ttl,
+                    FreshnessPolicy::For(ttl) => age <= ttl,
                 };
             if is_fresh {
                 return Ok(SumLookup::Hit(calculated.value.clone(), age));
@@ -147,13 +153,13 @@ impl PageSums {
     }
 
     /// Returns the previous value, even if it is stale.
-    fn stale_value(&self, key: &SumKey) -> Option<(Value, Duration)> {
+    fn stale_value(&self, key: &SumKey) -> Option<(ErasedAggregate, Duration)> {
         let cache = self.lock();
         let calculated = cache.entries.get(key)?.calculated.as_ref()?;
         Some((calculated.value.clone(), calculated.started_at.elapsed())).filter(|(_, age)| *age <= AGE_MAX)
     }
 
-    fn store(&self, key: &SumKey, calculated: Result<Calculated, Error>) {
+    fn store(&self, key: &SumKey, calculated: Result<CalculatedAggregate, Error>) {
         let mut cache = self.lock();
         let entry = cache.entries.entry(key.clone()).or_default();
         match calculated {
@@ -187,8 +193,8 @@ impl PageSums {
         self: &Arc<Self>,
         connection: &Arc<dyn Connection>,
         key: SumKey,
-        (freshness, timeout): (Freshness, Duration),
-        calculation: Calculation,
+        (freshness, timeout): (FreshnessPolicy, Duration),
+        calculation: AggregateFn,
     ) -> Result<CachedSum, Error> {
         let requested_at = Instant::now();
         let deadline = tokio::time::Instant::now() + timeout;
@@ -200,7 +206,7 @@ impl PageSums {
                 SumLookup::InFlight(in_flight) => in_flight,
                 SumLookup::Miss(done) => {
                     let in_flight = done.subscribe();
-                    tokio::spawn(self.clone().calculate(
+                    tokio::spawn(self.clone().calculate_and_store(
                         connection.clone(),
                         key.clone(),
                         calculation.clone(),
@@ -216,18 +222,18 @@ impl PageSums {
     }
 
     /// Calculates an aggregate and drops `done` once it is stored.
-    async fn calculate(
+    async fn calculate_and_store(
         self: Arc<Self>,
         connection: Arc<dyn Connection>,
         key: SumKey,
-        calculation: Calculation,
+        calculation: AggregateFn,
         done: watch::Sender<()>,
     ) {
-        let (started_at, changes) = (Instant::now(), self.lock().changes(&key.0));
+        let (started_at, changes) = (Instant::now(), self.lock().change_count(&key.0));
         let result =
             query::run_query(connection, query::erase_query(move |connection| calculation(connection))).await;
-        let calculated = |result| Calculated {
-            value: query::result(result),
+        let calculated = |result| CalculatedAggregate {
+            value: query::downcast_result(result),
             started_at,
             duration: started_at.elapsed(),
             changes,

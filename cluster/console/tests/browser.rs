@@ -4,7 +4,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::{Request, Response, header};
 use fen_connection::Connection;
-use fen_console::{Embedded, Logins, routes};
+use fen_console::{EmbeddedHost, LoginStore, routes};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub struct Page {
 impl Browser {
     /// Creates a browser for an in-memory ledger with open access.
     pub fn for_ledger(connection: Arc<dyn Connection>) -> Self {
-        Self::new(routes(Arc::new(Embedded::open_to_all(connection)), Arc::new(Logins::default())))
+        Self::new(routes(Arc::new(EmbeddedHost::without_login(connection)), Arc::new(LoginStore::default())))
     }
 
     pub fn new(router: Router) -> Self {

@@ -4,7 +4,7 @@
 use crate::browser::Browser;
 use crate::staff::{assert_shows, balance, bank, submit_and_follow};
 use fen_connection::Connection;
-use fen_console::{Embedded, Logins, routes};
+use fen_console::{EmbeddedHost, LoginStore, routes};
 use fen_customers::CustomerStore;
 use fen_ledger::Ledger;
 use std::path::Path;
@@ -27,8 +27,9 @@ fn bank_with_arrears() -> Arc<Ledger> {
 
 fn browser_with_files(ledger: Arc<Ledger>, directory: &Path) -> Browser {
     let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
-    let host = Embedded::open_to_all(ledger).with_files(directory).with_customers(customers);
-    Browser::new(routes(Arc::new(host), Arc::new(Logins::default())))
+    let host =
+        EmbeddedHost::without_login(ledger).with_files_directory(directory).with_customer_file(customers);
+    Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())))
 }
 
 #[tokio::test]

@@ -2,17 +2,17 @@
 
 use crate::bank::small_bank;
 use crate::browser::Browser;
-use fen_console::{Embedded, Logins, routes};
+use fen_console::{EmbeddedHost, LoginStore, routes};
 use std::sync::Arc;
 
 #[tokio::test]
 async fn pages_require_login_and_login_links_are_single_use() {
-    let logins = Arc::new(Logins::default());
-    let router = routes(Arc::new(Embedded::new(small_bank())), logins.clone());
+    let logins = Arc::new(LoginStore::default());
+    let router = routes(Arc::new(EmbeddedHost::new(small_bank())), logins.clone());
     let mut anonymous = Browser::new(router.clone());
     assert!(anonymous.open("/console/").await.visible_text().contains("Log in"));
     assert_eq!(anonymous.post("/console/logout", &[]).await.status, 401);
-    let link = logins.link("");
+    let link = logins.create_login_link("");
     let mut teller = Browser::new(router);
     assert_eq!(teller.open(&link).await.status, 200);
     assert!(teller.open("/console/").await.visible_text().contains("Awaiting your approval"));
@@ -31,9 +31,9 @@ async fn pages_require_login_and_login_links_are_single_use() {
 
 #[tokio::test]
 async fn form_input_survives_an_expired_session() {
-    let logins = Arc::new(Logins::default());
-    let mut teller = Browser::new(routes(Arc::new(Embedded::new(small_bank())), logins.clone()));
-    teller.open(&logins.link("")).await;
+    let logins = Arc::new(LoginStore::default());
+    let mut teller = Browser::new(routes(Arc::new(EmbeddedHost::new(small_bank())), logins.clone()));
+    teller.open(&logins.create_login_link("")).await;
     let page = teller.open("/console/customers").await;
     assert_eq!(teller.submit(&page, "/console/logout", &[]).await.status, 303);
     let preserved_form = teller.submit(&page, "/console/accounts", &[("currency", "EUR")]).await;
@@ -48,7 +48,7 @@ async fn form_input_survives_an_expired_session() {
         401,
         "the user is not logged in yet"
     );
-    teller.open(&logins.link("")).await;
+    teller.open(&logins.create_login_link("")).await;
     let opened = teller.submit(&preserved_form, "/console/accounts", &[]).await;
     assert_eq!(opened.status, 303, "{}", opened.visible_text());
     assert!(teller.open(&opened.location.unwrap()).await.visible_text().contains("0.00 EUR"));

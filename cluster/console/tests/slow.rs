@@ -45,7 +45,7 @@ impl Connection for SlowConnection {
         Connection::execute_line(&*self.ledger, line)
     }
 
-    fn shards(&self) -> Option<usize> {
+    fn shard_count(&self) -> Option<usize> {
         None
     }
 }

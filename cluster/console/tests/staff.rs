@@ -4,7 +4,7 @@
 use crate::bank::{FIRST_LOAN, small_bank};
 use crate::browser::{Browser, Page};
 use fen_connection::Connection;
-use fen_console::{Embedded, Logins, routes};
+use fen_console::{EmbeddedHost, LoginStore, routes};
 use fen_customers::CustomerStore;
 use fen_ledger::{AccountId, Ledger, Timestamp};
 use std::sync::Arc;
@@ -272,8 +272,8 @@ const SALARIES: &str = r#"{"message_id":"SALARIES-1","initiator":"Employer"}
 async fn payment_file_is_previewed_approved_and_reported() {
     let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
     std::fs::write(dir.path().join("rules.toml"), "[release]\nabove = \"50\"\n").unwrap();
-    let host = Embedded::open_to_all(ledger.clone()).with_files(dir.path());
-    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let host = EmbeddedHost::without_login(ledger.clone()).with_files_directory(dir.path());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let page = teller.open("/console/files").await;
     let preview = teller.upload(&page, "/console/files/check", ("salaries.ndjson", SALARIES)).await;
     assert_shows(
@@ -325,8 +325,8 @@ async fn payment_file_is_previewed_approved_and_reported() {
 #[tokio::test]
 async fn unmodified_templates_are_accepted() {
     let dir = tempfile::tempdir().unwrap();
-    let host = Embedded::open_to_all(bank()).with_files(dir.path());
-    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let host = EmbeddedHost::without_login(bank()).with_files_directory(dir.path());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let page = teller.open("/console/files").await;
     for (name, sum) in
         [("payments.csv", "100.00 CNY"), ("loans.csv", "12,000.00 CNY"), ("repayments.csv", "500.00 CNY")]
@@ -421,8 +421,8 @@ async fn credit_start_page_lists_overdue_loans() {
 #[tokio::test]
 async fn closing_a_day_is_idempotent() {
     let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
-    let host = Embedded::open_to_all(ledger.clone()).with_files(dir.path());
-    let mut manager = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let host = EmbeddedHost::without_login(ledger.clone()).with_files_directory(dir.path());
+    let mut manager = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let page = manager.open("/console/day-end").await;
     assert_shows(&page, &["Business date none yet"]);
     let mut page =
@@ -443,8 +443,8 @@ async fn closing_a_day_is_idempotent() {
 async fn customer_names_are_displayed_until_erased() {
     let (ledger, dir) = (bank(), tempfile::tempdir().unwrap());
     let customers = Arc::new(CustomerStore::new(dir.path().join("customers"), 0));
-    let host = Embedded::open_to_all(ledger.clone()).with_customers(customers);
-    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let host = EmbeddedHost::without_login(ledger.clone()).with_customer_file(customers);
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let customer = teller.open("/console/customers/1001").await;
     let action = "/console/customers/1001/details";
     let without_name = teller.submit(&customer, action, &[("phone", "138")]).await;
@@ -495,8 +495,8 @@ async fn customer_names_are_displayed_until_erased() {
 async fn known_identity_number_needs_confirmation() {
     let directory = tempfile::tempdir().unwrap();
     let customers = Arc::new(CustomerStore::new(directory.path().join("customers"), 0));
-    let host = Embedded::open_to_all(bank()).with_customers(customers);
-    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(Logins::default())));
+    let host = EmbeddedHost::without_login(bank()).with_customer_file(customers);
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let fields = [("name", "Wang Wei"), ("identity", "X 1234567"), ("currency", "CNY")];
     let page = teller.open("/console/customers").await;
     submit_and_follow(&mut teller, &page, "/console/accounts", &fields).await;

@@ -106,11 +106,11 @@ impl CertificateAuthority {
     /// Issues a certificate for `names` and returns it with its key, both in PEM. A node's names are its
     /// [`node_name`](crate::node_name) plus the host names and addresses that clients use to reach it.
     pub fn issue(&self, names: &[String]) -> Result<(String, String), NetError> {
-        self.issue_for(names, CERTIFICATE_DAYS)
+        self.issue_for_days(names, CERTIFICATE_DAYS)
     }
 
     /// Issues a certificate like `issue`, valid for `days` days.
-    pub fn issue_for(&self, names: &[String], days: u16) -> Result<(String, String), NetError> {
+    pub fn issue_for_days(&self, names: &[String], days: u16) -> Result<(String, String), NetError> {
         self.issue_until(names, i64::from(days))
     }
 
@@ -155,7 +155,7 @@ impl CertificateAuthority {
     /// # Errors
     /// Returns an error if the certificate or a CRL cannot be parsed, or if another CA issued the
     /// certificate.
-    pub fn revoke(&self, crls: &str, certificate: &str) -> Result<String, NetError> {
+    pub fn issue_crl_revoking(&self, crls: &str, certificate: &str) -> Result<String, NetError> {
         let der = CertificateDer::from_pem_slice(certificate.as_bytes())
             .map_err(|error| security_error("the certificate to revoke", error))?;
         let ca_certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes())

@@ -1,7 +1,7 @@
 //! Code shared by both ends of a connection: the byte stream and its write half.
 
 use crate::NetError;
-use crate::frame::{Frame, HEADER_BYTES, StreamKind, Writer};
+use crate::frame::{CoalescingFrameWriter, Frame, HEADER_BYTES, StreamKind};
 use tokio::io::AsyncWrite;
 use tokio::sync::mpsc::Receiver;
 
@@ -11,17 +11,17 @@ pub(crate) const QUEUE_FRAMES_MAX: usize = 64;
 pub(crate) const HANDSHAKE_SECONDS_MAX: u64 = 5;
 
 /// Writes queued frames until the queue is closed. All frames that are already queued are sent in one flush.
-pub(crate) async fn write_all<W: AsyncWrite + Unpin>(
+pub(crate) async fn write_queued_frames<W: AsyncWrite + Unpin>(
     stream: W,
     stream_kind: StreamKind,
     queue: &mut Receiver<Frame>,
 ) -> Result<(), NetError> {
-    let mut writer = Writer::new(stream, stream_kind);
+    let mut writer = CoalescingFrameWriter::new(stream, stream_kind);
     while let Some(frame) = queue.recv().await {
-        let (mut frames, mut bytes) = (1_usize, frame.body.size());
+        let (mut frames, mut bytes) = (1_usize, frame.body.size_bytes());
         writer.write(&frame).await?;
         while let Ok(frame) = queue.try_recv() {
-            (frames, bytes) = (frames + 1, bytes + frame.body.size());
+            (frames, bytes) = (frames + 1, bytes + frame.body.size_bytes());
             writer.write(&frame).await?;
         }
         metrics::counter!("fen_peer_sent_frames_total").increment(frames as u64);

@@ -36,7 +36,7 @@ pub enum ClientAuth {
 
 /// The PEM contents from which credentials are built.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Pem {
+pub struct PemBundle {
     /// The cluster's CA certificate, or several during a CA rotation.
     pub authority: String,
     /// The node's certificate, followed by any intermediate certificates.
@@ -48,7 +48,7 @@ pub struct Pem {
     pub revoked: String,
 }
 
-impl Pem {
+impl PemBundle {
     /// Creates a bundle without CRLs.
     pub fn of(authority: &str, certificate: &str, key: &str) -> Self {
         let owned = |text: &str| text.to_owned();
@@ -68,7 +68,7 @@ pub struct Credentials {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct CertificateId(Arc<str>);
 
-fn hex(bytes: &[u8]) -> String {
+fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
         write!(out, "{byte:02x}").expect("writing to a string cannot fail");
         out
@@ -79,22 +79,22 @@ impl CertificateId {
     fn new(issuer: &[u8], serial: &[u8]) -> Self {
         // Certificates and CRLs may pad a serial number with leading zeros differently.
         let serial = &serial[serial.iter().take_while(|byte| **byte == 0).count()..];
-        Self(format!("{}:{}", hex(serial), hex(issuer)).into())
+        Self(format!("{}:{}", encode_hex(serial), encode_hex(issuer)).into())
     }
 
     /// Returns the id of a DER certificate, or `None` if it cannot be parsed.
-    pub fn of(der: &[u8]) -> Option<Self> {
+    pub fn from_der(der: &[u8]) -> Option<Self> {
         let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
         Some(Self::new(certificate.issuer().as_raw(), certificate.raw_serial()))
     }
 
     /// Returns the serial number in hexadecimal.
-    pub fn serial(&self) -> &str {
+    pub fn serial_hex(&self) -> &str {
         self.0.split(':').next().unwrap_or_default()
     }
 
     /// Returns the text form that is sent between nodes.
-    pub fn text(&self) -> &str {
+    pub fn as_str(&self) -> &str {
         &self.0
     }
 
@@ -105,7 +105,7 @@ impl CertificateId {
 }
 
 struct TlsState {
-    pem: Pem,
+    pem: PemBundle,
     /// All certificates listed in the CRLs.
     revoked: BTreeSet<CertificateId>,
     peer_acceptor: TlsAcceptor,
@@ -117,14 +117,14 @@ struct TlsState {
 
 impl Credentials {
     /// Builds credentials from a consistent set of PEM contents.
-    pub fn new(pem: Pem) -> Result<Self, NetError> {
+    pub fn new(pem: PemBundle) -> Result<Self, NetError> {
         let (current, _) = watch::channel(Arc::new(TlsState::parse(pem)?));
         Ok(Self { current: Arc::new(current) })
     }
 
     /// Replaces the credentials, or returns `false` if the contents are unchanged. If they are inconsistent,
     /// for example because the files are only partly copied, the current credentials stay in use.
-    pub fn renew(&self, pem: Pem) -> Result<bool, NetError> {
+    pub fn renew(&self, pem: PemBundle) -> Result<bool, NetError> {
         if self.current.borrow().pem == pem {
             return Ok(false);
         }
@@ -139,7 +139,7 @@ impl Credentials {
     /// Returns an error if the text contains no CRL or another CA signed it.
     pub fn check_crl(&self, crl: &str) -> Result<(), NetError> {
         let pem = self.current.borrow().pem.clone();
-        TlsState::parse(Pem { revoked: crl.to_owned(), ..pem }).map(|_| ())
+        TlsState::parse(PemBundle { revoked: crl.to_owned(), ..pem }).map(|_| ())
     }
 
     /// Returns whether a certificate is listed in a CRL. Cheap, because it runs for every call.
@@ -198,13 +198,13 @@ pub(crate) fn crl_number(crl: &CertificateRevocationList<'_>) -> BigUint {
 /// # Errors
 /// Returns an error if a CRL cannot be parsed.
 pub fn newest_crls(text: &str) -> Result<String, NetError> {
-    const BEGIN: &str = "-----BEGIN X509 CRL-----";
-    const END: &str = "-----END X509 CRL-----";
+    const CRL_PEM_HEADER: &str = "-----BEGIN X509 CRL-----";
+    const CRL_PEM_FOOTER: &str = "-----END X509 CRL-----";
     let parse_error =
         |error: &dyn std::fmt::Display| security_error("revoked certificates", error.to_string());
     let mut newest: BTreeMap<Vec<u8>, ((BigUint, usize), &str)> = BTreeMap::new();
-    for block in text.split_inclusive(END) {
-        let Some(begin) = block.find(BEGIN) else { continue };
+    for block in text.split_inclusive(CRL_PEM_FOOTER) {
+        let Some(begin) = block.find(CRL_PEM_HEADER) else { continue };
         let block = &block[begin..];
         let der = CertificateRevocationListDer::from_pem_slice(block.as_bytes())
             .map_err(|error| parse_error(&error))?;
@@ -238,7 +238,7 @@ pub fn revoked_certificates(crls: &str) -> Result<BTreeSet<CertificateId>, NetEr
 }
 
 impl TlsState {
-    fn parse(pem: Pem) -> Result<Self, NetError> {
+    fn parse(pem: PemBundle) -> Result<Self, NetError> {
         let mut roots = RootCertStore::empty();
         for root in CertificateDer::pem_slice_iter(pem.authority.as_bytes()) {
             let root = root.map_err(|error| security_error("authority's certificate", error))?;
@@ -259,12 +259,14 @@ impl TlsState {
         let listed = revoked_certificates(&newest_crls(&pem.revoked)?)?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let parsed = ParsedCredentials { provider, roots: Arc::new(roots), chain, key, revoked };
-        let verifier = parsed.verifier(&parsed.revoked, ClientAuth::Required)?;
+        let verifier = parsed.build_client_verifier(&parsed.revoked, ClientAuth::Required)?;
         parsed.check_crls(&*verifier)?;
         let mut client_acceptor = parsed.server_config(&verifier, rustls::ALL_VERSIONS)?;
         client_acceptor.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        let mut optional_auth_acceptor = parsed
-            .server_config(&parsed.verifier(&parsed.revoked, ClientAuth::Optional)?, rustls::ALL_VERSIONS)?;
+        let mut optional_auth_acceptor = parsed.server_config(
+            &parsed.build_client_verifier(&parsed.revoked, ClientAuth::Optional)?,
+            rustls::ALL_VERSIONS,
+        )?;
         optional_auth_acceptor.alpn_protocols.clone_from(&client_acceptor.alpn_protocols);
         let peer_acceptor = parsed.server_config(&verifier, &[&rustls::version::TLS13])?;
         let connector = parsed.client_config()?;
@@ -297,7 +299,7 @@ struct ParsedCredentials {
 
 impl ParsedCredentials {
     /// Builds the client certificate verifier. A certificate that no CRL covers counts as not revoked.
-    fn verifier(
+    fn build_client_verifier(
         &self,
         revoked: &[CertificateRevocationListDer<'static>],
         client_auth: ClientAuth,
@@ -320,7 +322,7 @@ impl ParsedCredentials {
         else {
             return Ok(());
         };
-        let (without_crls, now) = (self.verifier(&[], ClientAuth::Required)?, UnixTime::now());
+        let (without_crls, now) = (self.build_client_verifier(&[], ClientAuth::Required)?, UnixTime::now());
         match (
             without_crls.verify_client_cert(leaf, intermediates, now),
             verifier.verify_client_cert(leaf, intermediates, now),

@@ -49,7 +49,7 @@ impl NetError {
     }
 
     /// Returns the error class, for use as a metric label.
-    pub fn class(&self) -> &'static str {
+    pub fn metric_label(&self) -> &'static str {
         match self {
             Self::Unreachable { .. } => "unreachable",
             Self::Timeout { .. } => "late",

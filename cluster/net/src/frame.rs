@@ -63,9 +63,9 @@ impl StreamKind {
 /// The message type of a frame. Values below 16 are reserved for this crate; the rest are available to its
 /// users.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Kind(pub u16);
+pub struct FrameKind(pub u16);
 
-impl Kind {
+impl FrameKind {
     pub(crate) const HELLO: Self = Self(1);
     pub(crate) const REJECTED: Self = Self(2);
     /// The response to a request that cannot be served. The body is the error message.
@@ -91,7 +91,7 @@ impl FrameBody {
         }
     }
     /// Returns the total size of all parts in bytes.
-    pub fn size(&self) -> usize {
+    pub fn size_bytes(&self) -> usize {
         self.0.iter().map(Bytes::len).sum()
     }
     /// Joins all parts into one buffer, copying only if there are several.
@@ -100,7 +100,7 @@ impl FrameBody {
             0 => Bytes::new(),
             1 => self.0.swap_remove(0),
             _several => {
-                let mut joined = BytesMut::with_capacity(self.size());
+                let mut joined = BytesMut::with_capacity(self.size_bytes());
                 self.0.iter().for_each(|part| joined.extend_from_slice(part));
                 joined.freeze()
             }
@@ -129,7 +129,7 @@ impl From<Vec<u8>> for FrameBody {
 #[derive(Clone, Debug)]
 pub struct Frame {
     /// The message type.
-    pub kind: Kind,
+    pub kind: FrameKind,
     /// The replication group that the frame belongs to, or zero for none.
     pub group: u32,
     /// Correlates a response with its request. Chosen by the caller.
@@ -139,7 +139,7 @@ pub struct Frame {
 }
 
 impl Frame {
-    fn header(&self, stream_kind: StreamKind, length: u32) -> [u8; HEADER_BYTES] {
+    fn encode_header(&self, stream_kind: StreamKind, length: u32) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[0..4].copy_from_slice(&MAGIC);
         header[4..6].copy_from_slice(&self.kind.0.to_le_bytes());
@@ -155,23 +155,23 @@ impl Frame {
 }
 
 /// Coalesces small frames into one write and sends large parts without copying.
-pub(crate) struct Writer<W> {
+pub(crate) struct CoalescingFrameWriter<W> {
     stream: W,
     stream_kind: StreamKind,
     buffer: BytesMut,
 }
 
-impl<W: AsyncWrite + Unpin> Writer<W> {
+impl<W: AsyncWrite + Unpin> CoalescingFrameWriter<W> {
     pub(crate) fn new(stream: W, stream_kind: StreamKind) -> Self {
         Self { stream, stream_kind, buffer: BytesMut::with_capacity(2 * COALESCE_BELOW_BYTES) }
     }
 
-    /// Buffers a frame. It is sent no later than the next [`Writer::flush`].
+    /// Buffers a frame. It is sent no later than the next [`CoalescingFrameWriter::flush`].
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<(), NetError> {
-        let (bytes, limit) = (frame.body.size(), self.stream_kind.body_bytes_max());
+        let (bytes, limit) = (frame.body.size_bytes(), self.stream_kind.body_bytes_max());
         let length = u32::try_from(bytes).ok().filter(|_| bytes <= limit);
         let length = length.ok_or(NetError::TooLarge { bytes, limit })?;
-        self.buffer.extend_from_slice(&frame.header(self.stream_kind, length));
+        self.buffer.extend_from_slice(&frame.encode_header(self.stream_kind, length));
         for part in &frame.body.0 {
             if part.len() >= COALESCE_BELOW_BYTES {
                 self.write_buffer().await?;
@@ -259,7 +259,7 @@ async fn read_rest<R: AsyncRead + Unpin>(
     let mut id = [0; 8];
     id.copy_from_slice(&header[16..24]);
     Ok(Frame {
-        kind: Kind(u16::from_le_bytes([header[4], header[5]])),
+        kind: FrameKind(u16::from_le_bytes([header[4], header[5]])),
         group: u32_at(8),
         id: u64::from_le_bytes(id),
         body: FrameBody::from(body.freeze()),
@@ -271,7 +271,7 @@ async fn read_rest<R: AsyncRead + Unpin>(
 /// # Panics
 /// Panics if a runtime cannot be created.
 #[cfg(any(test, feature = "fuzz"))]
-pub fn frames(bytes: &[u8], stream_kind: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
+pub fn decode_frames(bytes: &[u8], stream_kind: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let (mut stream, mut frames) = (bytes, Vec::new());
     runtime.expect("failed to build a single-threaded runtime").block_on(async {
@@ -287,10 +287,10 @@ pub fn frames(bytes: &[u8], stream_kind: StreamKind) -> (Vec<Frame>, Result<(), 
 
 /// Encodes `body` as a valid frame for [`StreamKind::Forward`].
 #[cfg(feature = "fuzz")]
-pub fn framed(body: &Bytes) -> Vec<u8> {
+pub fn encode_forward_frame(body: &Bytes) -> Vec<u8> {
     let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
-    let frame = Frame { kind: Kind(1), group: 1, id: 1, body: FrameBody::from(body.clone()) };
-    [&frame.header(StreamKind::Forward, length)[..], body].concat()
+    let frame = Frame { kind: FrameKind(1), group: 1, id: 1, body: FrameBody::from(body.clone()) };
+    [&frame.encode_header(StreamKind::Forward, length)[..], body].concat()
 }
 
 #[cfg(test)]
@@ -302,7 +302,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let mut bytes = Vec::new();
         runtime.block_on(async {
-            let mut writer = Writer::new(&mut bytes, stream_kind);
+            let mut writer = CoalescingFrameWriter::new(&mut bytes, stream_kind);
             for frame in frames {
                 writer.write(frame).await.unwrap();
             }
@@ -311,14 +311,14 @@ mod tests {
         bytes
     }
 
-    fn fields(frame: &Frame) -> (u16, u32, u64, Bytes) {
+    fn comparable_fields(frame: &Frame) -> (u16, u32, u64, Bytes) {
         (frame.kind.0, frame.group, frame.id, frame.body.clone().into_bytes())
     }
 
     proptest! {
         #[test]
         fn random_bytes_are_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-            prop_assert!(frames(&bytes, StreamKind::Append).0.is_empty(), "random bytes never have a valid checksum");
+            prop_assert!(decode_frames(&bytes, StreamKind::Append).0.is_empty(), "random bytes never have a valid checksum");
         }
 
         #[test]
@@ -329,19 +329,19 @@ mod tests {
         ) {
             let sent: Vec<Frame> = bodies
                 .into_iter()
-                .map(|(kind, body)| Frame { kind: Kind(kind), group: 5, id: 9, body: FrameBody::from(body) })
+                .map(|(kind, body)| Frame { kind: FrameKind(kind), group: 5, id: 9, body: FrameBody::from(body) })
                 .collect();
             let bytes = encode_frames(&sent, StreamKind::Forward);
-            let (decoded, end) = frames(&bytes, StreamKind::Forward);
+            let (decoded, end) = decode_frames(&bytes, StreamKind::Forward);
             prop_assert!(end.is_ok());
-            prop_assert_eq!(decoded.iter().map(fields).collect::<Vec<_>>(), sent.iter().map(fields).collect::<Vec<_>>());
+            prop_assert_eq!(decoded.iter().map(comparable_fields).collect::<Vec<_>>(), sent.iter().map(comparable_fields).collect::<Vec<_>>());
             let mut corrupted = bytes.clone();
             corrupted[at.index(bytes.len())] ^= 1 << bit;
             // The byte after the stream kind is unused, but the checksum still covers it.
-            let (good, end) = frames(&corrupted, StreamKind::Forward);
+            let (good, end) = decode_frames(&corrupted, StreamKind::Forward);
             prop_assert!(end.is_err() && good.len() < sent.len());
             let pairs = good.iter().zip(&sent);
-            prop_assert!(pairs.into_iter().all(|(good, sent)| fields(good) == fields(sent)));
+            prop_assert!(pairs.into_iter().all(|(good, sent)| comparable_fields(good) == comparable_fields(sent)));
         }
     }
 }

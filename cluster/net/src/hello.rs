@@ -2,11 +2,11 @@
 //! protocol version.
 
 use crate::compat_0_2_0_3::{decode_rejection, encode_rejection};
-use crate::frame::{self, Frame, FrameBody, Kind, StreamKind, Writer};
+use crate::frame::{self, CoalescingFrameWriter, Frame, FrameBody, FrameKind, StreamKind};
 use crate::ids::{ClusterId, NodeId};
 use crate::known_peers::Incarnation;
-use crate::release::{PeerVersions, Release};
-use crate::{NetError, Security, node_name};
+use crate::release::{PeerVersions, ReleaseVersions};
+use crate::{NetError, SecurityMode, node_name};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// Size of the fixed part of a hello. Later releases may append more fields.
@@ -24,7 +24,7 @@ pub struct Hello {
     /// The kind of traffic that the connection will carry.
     pub stream_kind: StreamKind,
     /// The versions that the sender's binary supports.
-    pub release: Release,
+    pub release: ReleaseVersions,
 }
 
 impl Hello {
@@ -49,7 +49,8 @@ impl Hello {
             .first_chunk::<HELLO_BYTES>()
             .ok_or(NetError::Malformed("the hello message is too short"))?;
         let u16_at = |offset: usize| u16::from_le_bytes([bytes[offset], bytes[offset + 1]]);
-        let release = Release { protocol: u16_at(0), protocol_min: u16_at(36), behaviour: u16_at(38) };
+        let release =
+            ReleaseVersions { protocol: u16_at(0), protocol_min: u16_at(36), behaviour: u16_at(38) };
         let (mut cluster, mut from, mut to) = ([0; 16], [0; 8], [0; 8]);
         cluster.copy_from_slice(&bytes[4..20]);
         from.copy_from_slice(&bytes[20..28]);
@@ -72,20 +73,20 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     peer_versions: &PeerVersions,
 ) -> Result<u16, NetError> {
     let body = FrameBody::from(hello.encode(&peer_versions.hello_trailer(hello.to)));
-    let frame = Frame { kind: Kind::HELLO, group: 0, id: 0, body };
-    let mut writer = Writer::new(&mut *stream, StreamKind::Control);
+    let frame = Frame { kind: FrameKind::HELLO, group: 0, id: 0, body };
+    let mut writer = CoalescingFrameWriter::new(&mut *stream, StreamKind::Control);
     writer.write(&frame).await?;
     writer.flush().await?;
     let response = frame::read(stream, StreamKind::Control)
         .await?
         .ok_or(NetError::Malformed("no response to the hello message"))?;
     let body = response.body.into_bytes();
-    if response.kind == Kind::REJECTED {
+    if response.kind == FrameKind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
         return Err(peer_versions.parse_rejection((hello.from, hello.to), &decode_rejection(&reason)));
     }
     let reply = Hello::decode(&body)?;
-    let protocol = peer_versions.negotiate(reply.release)?;
+    let protocol = peer_versions.negotiate_protocol(reply.release)?;
     if reply.from != hello.to || reply.cluster != hello.cluster {
         return Err(NetError::Rejected(format!(
             "the address belongs to {} of {}",
@@ -113,11 +114,11 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let frame = frame::read(stream, StreamKind::Control)
         .await?
         .ok_or(NetError::Malformed("connection closed before the hello message"))?;
-    let result = if frame.kind == Kind::HELLO {
+    let result = if frame.kind == FrameKind::HELLO {
         let bytes = frame.body.into_bytes();
         Hello::decode(&bytes).and_then(|hello| {
-            peer_versions.negotiate(hello.release)?;
-            let hello = check(hello, local, certificate)?;
+            peer_versions.negotiate_protocol(hello.release)?;
+            let hello = validate_hello(hello, local, certificate)?;
             peer_versions.admit(hello.from, Incarnation::decode(&bytes[HELLO_BYTES..]))?;
             peer_versions.compare_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
             Ok(hello)
@@ -129,22 +130,26 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
         Ok(hello) => {
             let reply = Hello { from: local.1, to: hello.from, release: peer_versions.release(), ..*hello };
             let body = FrameBody::from(reply.encode(&peer_versions.hello_trailer(hello.from)));
-            Frame { kind: Kind::HELLO, group: 0, id: 0, body }
+            Frame { kind: FrameKind::HELLO, group: 0, id: 0, body }
         }
         Err(error) => Frame {
-            kind: Kind::REJECTED,
+            kind: FrameKind::REJECTED,
             group: 0,
             id: 0,
             body: FrameBody::from(encode_rejection(error).into_bytes()),
         },
     };
-    let mut writer = Writer::new(&mut *stream, StreamKind::Control);
+    let mut writer = CoalescingFrameWriter::new(&mut *stream, StreamKind::Control);
     writer.write(&response).await?;
     writer.flush().await?;
     result
 }
 
-fn check(hello: Hello, local: (ClusterId, NodeId), certificate: Option<&[u8]>) -> Result<Hello, NetError> {
+fn validate_hello(
+    hello: Hello,
+    local: (ClusterId, NodeId),
+    certificate: Option<&[u8]>,
+) -> Result<Hello, NetError> {
     if hello.cluster != local.0 {
         return Err(NetError::Rejected(format!(
             "the caller belongs to {}; this node belongs to {}",
@@ -155,7 +160,7 @@ fn check(hello: Hello, local: (ClusterId, NodeId), certificate: Option<&[u8]>) -
         return Err(NetError::Rejected(format!("the caller expected {}; this is {}", hello.to, local.1)));
     }
     if let Some(certificate) = certificate {
-        Security::check_name(certificate, &node_name(hello.from))?;
+        SecurityMode::check_name(certificate, &node_name(hello.from))?;
     }
     Ok(hello)
 }

@@ -30,10 +30,10 @@ pub struct Incarnation {
 }
 
 impl Incarnation {
-    pub(crate) const BYTES: usize = 16;
+    pub(crate) const ENCODED_BYTES: usize = 16;
 
-    pub(crate) fn encode(self) -> [u8; Self::BYTES] {
-        let mut bytes = [0; Self::BYTES];
+    pub(crate) fn encode(self) -> [u8; Self::ENCODED_BYTES] {
+        let mut bytes = [0; Self::ENCODED_BYTES];
         bytes[..8].copy_from_slice(&self.data_dir_id.to_le_bytes());
         bytes[8..].copy_from_slice(&self.start_id.to_le_bytes());
         bytes
@@ -71,7 +71,7 @@ pub enum PeerRejection {
 
 /// The cluster directory's records of its nodes, keyed by node id.
 #[derive(Clone, Default, Debug)]
-pub struct Peers {
+pub struct PeerRecords {
     /// Each node's data directory id, if known.
     pub data_dir_ids: BTreeMap<u64, u64>,
     /// Each node's address. Also used by groups whose membership records a different address.
@@ -101,7 +101,7 @@ pub(crate) struct KnownPeers {
 }
 
 impl KnownPeers {
-    pub(crate) fn update(&mut self, peers: Peers) {
+    pub(crate) fn update(&mut self, peers: PeerRecords) {
         // Replacing a node resolves its earlier problems.
         self.rejected.retain(|node, _| self.removed.contains(node) || !peers.removed.contains(node));
         self.stale.retain(|node, _| !peers.removed.contains(node));
@@ -113,7 +113,7 @@ impl KnownPeers {
         self.addresses.get(&node.0).cloned()
     }
 
-    pub(crate) fn observe(&mut self, node: NodeId, incarnation: Incarnation) {
+    pub(crate) fn record_incarnation(&mut self, node: NodeId, incarnation: Incarnation) {
         let previous = self.observed.insert(node.0, (incarnation.start_id, Instant::now()));
         // The node restarted before its previous start id expired, so the rejected caller was not a copy.
         if previous.is_some_and(|(start_id, _)| start_id != incarnation.start_id) {
@@ -145,12 +145,12 @@ impl KnownPeers {
         self.errors.get(&peer.0).map(|(_, reason)| reason.clone())
     }
 
-    pub(crate) fn rejections(&self) -> Vec<(u64, String)> {
+    pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
         self.errors.iter().filter_map(|(node, (rejection, _))| Some((*node, rejection.clone()?))).collect()
     }
 
     /// Returns the recently rejected peers, each with the cause and its message.
-    pub(crate) fn rejected(&self) -> Vec<(u64, PeerRejection, String)> {
+    pub(crate) fn recently_rejected_peers(&self) -> Vec<(u64, PeerRejection, String)> {
         let recent = self.rejected.iter().filter(|(_, (_, _, at))| at.elapsed() < REJECTION_TTL);
         // For a peer with a stale disk, report only that.
         let recent = recent.filter(|(node, _)| !self.stale.contains_key(node));
@@ -174,13 +174,13 @@ impl KnownPeers {
 
     /// Admits the caller as `node`, or returns the rejection reason.
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
-        self.check(node, incarnation).map_err(|(cause, message)| {
+        self.check_admission(node, incarnation).map_err(|(cause, message)| {
             self.rejected.insert(node.0, (cause, message.clone(), Instant::now()));
             NetError::Rejected(message)
         })
     }
 
-    fn check(&self, node: NodeId, incarnation: Incarnation) -> Result<(), (PeerRejection, String)> {
+    fn check_admission(&self, node: NodeId, incarnation: Incarnation) -> Result<(), (PeerRejection, String)> {
         if self.removed.contains(&node.0) {
             return Err((
                 PeerRejection::Removed,
@@ -225,10 +225,10 @@ mod tests {
     async fn wiped_copied_and_replaced_nodes_are_rejected() {
         let mut known = KnownPeers::default();
         let data_dir_ids = [(1, 11), (2, 22)].into();
-        known.update(Peers { data_dir_ids, removed: [3].into(), ..Peers::default() });
+        known.update(PeerRecords { data_dir_ids, removed: [3].into(), ..PeerRecords::default() });
         let rejected = |known: &KnownPeers, node, data_dir_id, start_id| {
             known
-                .check(NodeId(node), Incarnation { data_dir_id, start_id })
+                .check_admission(NodeId(node), Incarnation { data_dir_id, start_id })
                 .err()
                 .map(|(cause, _message)| cause)
         };
@@ -237,12 +237,12 @@ mod tests {
         assert_eq!(rejected(&known, 2, 23, 5), Some(PeerRejection::DifferentDataDirectory));
         assert_eq!(rejected(&known, 3, 33, 5), Some(PeerRejection::Removed));
         assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");
-        known.observe(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
+        known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
         assert_eq!(rejected(&known, 2, 22, 6), Some(PeerRejection::Duplicate));
         assert_eq!(rejected(&known, 2, 22, 5), None);
         tokio::time::advance(OBSERVATION_TTL).await;
         assert_eq!(rejected(&known, 2, 22, 6), None, "the node was restarted");
-        known.observe(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
+        known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
         known.forget_start_id(NodeId(2));
         assert_eq!(rejected(&known, 2, 22, 7), None, "the node was restarted again immediately");
     }

@@ -36,19 +36,21 @@ mod transport;
 pub use authority::{CERTIFICATE_DAYS, CertificateAuthority};
 pub use compat_0_2_0_3::OVERLOADED_REASON;
 pub use credentials::{
-    CertificateId, ClientAuth, Credentials, Pem, certificate_expiry, newest_crls, revoked_certificates,
+    CertificateId, ClientAuth, Credentials, PemBundle, certificate_expiry, newest_crls, revoked_certificates,
 };
 pub use error::NetError;
-pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, StreamKind};
+pub use frame::{Frame, FrameBody, FrameKind, HEADER_BYTES, StreamKind};
 #[cfg(feature = "fuzz")]
-pub use frame::{framed, frames};
+pub use frame::{decode_frames, encode_forward_frame};
 pub use hello::Hello;
 pub use ids::{ClusterId, NodeId};
-pub use known_peers::{Incarnation, PeerRejection, Peers, data_dir_mismatch_message};
-pub use links::{CallSender, Link, LinkCall, Links};
-pub use listener::{Listener, ListenerHandle, Outbox, Session, SessionFactory};
+pub use known_peers::{Incarnation, PeerRecords, PeerRejection, data_dir_mismatch_message};
+pub use links::{CallSender, Link, LinkCall, LinkPool};
+pub use listener::{ListenerHandle, PeerListener, ResponseQueue, Session, SessionFactory};
 pub use log_limiter::LogRateLimiter;
-pub use release::{INITIAL_BEHAVIOUR, PeerVersions, Release};
-pub use security::{ClientAcceptor, NODES_NAME, RemoteIdentity, Security, certificate_names, node_name};
+pub use release::{INITIAL_BEHAVIOUR, PeerVersions, ReleaseVersions};
+pub use security::{ClientAcceptor, NODES_NAME, RemoteIdentity, SecurityMode, certificate_names, node_name};
 pub use stale_disk::{DiskHistory, NodeStart, ObservedDisk, ObservedLog};
-pub use transport::{Acceptor, BoxedStream, Stream, Tcp, Transport, TransportFuture, listen_on};
+pub use transport::{
+    Acceptor, BoxedStream, Stream, TcpTransport, Transport, TransportFuture, bind_tcp_listener,
+};

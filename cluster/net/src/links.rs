@@ -5,11 +5,11 @@
 //! decides what to do. While a peer is unreachable, calls to it fail immediately, except for one connection
 //! attempt per backoff interval.
 
-use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
-use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
+use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_queued_frames};
+use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
-use crate::transport::{BoxedStream, Tcp, Transport};
-use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, Security, node_name, security};
+use crate::transport::{BoxedStream, TcpTransport, Transport};
+use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, SecurityMode, node_name, security};
 use bytes::Bytes;
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
@@ -29,27 +29,32 @@ type PendingCalls = Arc<Mutex<HashMap<u64, mpsc::Sender<Frame>>>>;
 
 /// The pool of a node's outbound connections to its peers.
 #[derive(Clone)]
-pub struct Links {
+pub struct LinkPool {
     shared: Arc<LinkContext>,
 }
 
 struct LinkContext {
     cluster: ClusterId,
     local_id: NodeId,
-    security: Security,
+    security: SecurityMode,
     wire: Arc<dyn Transport>,
     peer_versions: PeerVersions,
     links: Mutex<HashMap<(NodeId, String, StreamKind), Link>>,
 }
 
-impl Links {
+impl LinkPool {
     /// Creates a pool that connects over TCP as node `local_id`.
-    pub fn new(cluster: ClusterId, local_id: NodeId, security: Security) -> Self {
-        Self::over(Arc::new(Tcp), cluster, local_id, security)
+    pub fn new(cluster: ClusterId, local_id: NodeId, security: SecurityMode) -> Self {
+        Self::with_transport(Arc::new(TcpTransport), cluster, local_id, security)
     }
 
     /// Creates a pool that connects over the given transport.
-    pub fn over(wire: Arc<dyn Transport>, cluster: ClusterId, local_id: NodeId, security: Security) -> Self {
+    pub fn with_transport(
+        wire: Arc<dyn Transport>,
+        cluster: ClusterId,
+        local_id: NodeId,
+        security: SecurityMode,
+    ) -> Self {
         let (peer_versions, links) = (PeerVersions::default(), Mutex::default());
         Self { shared: Arc::new(LinkContext { cluster, local_id, security, wire, peer_versions, links }) }
     }
@@ -78,7 +83,7 @@ impl Links {
     }
 
     /// Returns the connection to a peer. It is established lazily, on the first send.
-    pub fn link(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
+    pub fn link_to(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
         let link = links.entry((to, address.to_owned(), stream_kind)).or_insert_with(|| {
             let release = self.shared.peer_versions.release();
@@ -130,7 +135,7 @@ impl Link {
     }
 
     /// Returns the negotiated protocol version, or the oldest one that this node supports while disconnected.
-    pub fn protocol(&self) -> u16 {
+    pub fn protocol_version(&self) -> u16 {
         self.protocol.load(Ordering::Relaxed)
     }
 
@@ -145,7 +150,7 @@ impl Link {
     /// Sends one request and waits for one response.
     pub async fn call(
         &self,
-        kind: Kind,
+        kind: FrameKind,
         group: u32,
         body: FrameBody,
         timeout: Duration,
@@ -176,7 +181,7 @@ pub struct LinkCall {
 
 impl LinkCall {
     /// Sends one frame; waits while the queue is full.
-    pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetError> {
+    pub async fn send(&self, kind: FrameKind, group: u32, body: FrameBody) -> Result<(), NetError> {
         let frame = Frame { kind, group, id: self.id, body };
         self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
@@ -184,7 +189,7 @@ impl LinkCall {
     /// Receives the next response.
     pub async fn next(&mut self) -> Result<Frame, NetError> {
         let frame = self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?;
-        if frame.kind == Kind::FAILED {
+        if frame.kind == FrameKind::FAILED {
             let reason = frame.body.into_bytes();
             return Err(NetError::Rejected(String::from_utf8_lossy(&reason).into_owned()));
         }
@@ -212,7 +217,7 @@ pub struct CallSender {
 
 impl CallSender {
     /// Same as [`LinkCall::send`].
-    pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetError> {
+    pub async fn send(&self, kind: FrameKind, group: u32, body: FrameBody) -> Result<(), NetError> {
         let frame = Frame { kind, group, id: self.id, body };
         self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
@@ -225,7 +230,7 @@ impl Drop for LinkCall {
             // If the queue is full, the end frame is dropped and the peer retains a little state until the
             // connection closes.
             let _lost = self.link.queue.try_send(Frame {
-                kind: Kind::END,
+                kind: FrameKind::END,
                 group: 0,
                 id: self.id,
                 body: FrameBody::EMPTY,
@@ -239,7 +244,7 @@ struct Dialler {
     address: Arc<str>,
     /// Whether to dial only `address`, ignoring the cluster directory.
     is_address_pinned: bool,
-    security: Security,
+    security: SecurityMode,
     wire: Arc<dyn Transport>,
     peer_versions: PeerVersions,
     pending_calls: PendingCalls,
@@ -259,7 +264,7 @@ impl Dialler {
                         self.peer_versions.record_connect_result(self.hello.to, None);
                         let end_reason = tokio::select! {
                             end_reason = self.run_connection(pipe, first, &mut frames) => end_reason,
-                            error = security::revoked(peer.as_ref()) => error.to_string(),
+                            error = security::wait_for_revocation(peer.as_ref()) => error.to_string(),
                         };
                         // The peer may run a different release on the next connection.
                         self.protocol.store(self.hello.release.protocol_min, Ordering::Relaxed);
@@ -314,8 +319,8 @@ impl Dialler {
             if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };
         let stream = self.wire.dial(current_address.as_deref().unwrap_or(&self.address)).await?;
         match &self.security {
-            Security::Plain => Ok((stream, None)),
-            Security::Mutual(credentials) => {
+            SecurityMode::Plain => Ok((stream, None)),
+            SecurityMode::Mutual(credentials) => {
                 let name = ServerName::try_from(node_name(self.hello.to))
                     .map_err(|error| NetError::Security(error.to_string()))?;
                 let connected = credentials.connector().connect(name, stream).await;
@@ -346,7 +351,7 @@ impl Dialler {
             "all senders were dropped".to_owned()
         };
         let write = async {
-            match write_all(write_half, self.hello.stream_kind, &mut queued).await {
+            match write_queued_frames(write_half, self.hello.stream_kind, &mut queued).await {
                 Ok(()) => "the write queue was closed".to_owned(),
                 Err(error) => error.to_string(),
             }
@@ -355,7 +360,7 @@ impl Dialler {
             loop {
                 match frame::read(&mut read_half, self.hello.stream_kind).await {
                     Ok(Some(frame)) => {
-                        if let Err(reason) = self.deliver(frame) {
+                        if let Err(reason) = self.deliver_response(frame) {
                             return reason.to_owned();
                         }
                     }
@@ -369,7 +374,7 @@ impl Dialler {
         failure_reason
     }
 
-    fn deliver(&self, frame: Frame) -> Result<(), &'static str> {
+    fn deliver_response(&self, frame: Frame) -> Result<(), &'static str> {
         let sender =
             self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
         let Some(sender) = sender else { return Ok(()) };

@@ -1,11 +1,11 @@
 //! The server side: accepts connections, identifies the peers, and dispatches their frames in order.
 
-use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
-use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
+use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_queued_frames};
+use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::log_limiter::LogRateLimiter;
-use crate::transport::{Acceptor, BoxedStream, Tcp, Transport};
-use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, Security, security};
+use crate::transport::{Acceptor, BoxedStream, TcpTransport, Transport};
+use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, SecurityMode, security};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ const CONNECTIONS_MAX: usize = 1_024;
 /// Creates a session for each connection.
 pub trait SessionFactory: Send + Sync + 'static {
     /// Opens a session once a peer has sent its identity and the purpose of the connection.
-    fn open(&self, hello: &Hello, outbox: Outbox) -> Box<dyn Session>;
+    fn open(&self, hello: &Hello, outbox: ResponseQueue) -> Box<dyn Session>;
 }
 
 /// Handler for the frames of one connection.
@@ -31,20 +31,25 @@ pub trait Session: Send {
 
 /// Queue for response frames. Cheap to clone; unusable once the connection has closed.
 #[derive(Clone)]
-pub struct Outbox {
+pub struct ResponseQueue {
     queue: mpsc::Sender<Frame>,
 }
 
-impl Outbox {
+impl ResponseQueue {
     /// Sends one response frame. Returns `false` if the connection has closed.
     pub async fn send(&self, frame: Frame) -> bool {
         self.queue.send(frame).await.is_ok()
     }
 
     /// Responds to a request with the reason why it cannot be served.
-    pub async fn fail(&self, group: u32, id: u64, reason: &str) -> bool {
-        self.send(Frame { kind: Kind::FAILED, group, id, body: FrameBody::from(reason.as_bytes().to_vec()) })
-            .await
+    pub async fn send_failure(&self, group: u32, id: u64, reason: &str) -> bool {
+        self.send(Frame {
+            kind: FrameKind::FAILED,
+            group,
+            id,
+            body: FrameBody::from(reason.as_bytes().to_vec()),
+        })
+        .await
     }
 }
 
@@ -69,33 +74,33 @@ impl ListenerHandle {
 }
 
 /// Listener for peer connections. See the module documentation.
-pub struct Listener {
+pub struct PeerListener {
     acceptor: Box<dyn Acceptor>,
     local: (ClusterId, NodeId),
-    security: Security,
+    security: SecurityMode,
     versions: PeerVersions,
 }
 
-impl Listener {
+impl PeerListener {
     /// Binds a TCP listener. Plaintext is allowed on loopback only.
     pub async fn bind(
         address: SocketAddr,
         cluster: ClusterId,
         local: NodeId,
-        security: Security,
+        security: SecurityMode,
     ) -> Result<Self, NetError> {
-        Self::bind_on(&Tcp, address, cluster, local, security).await
+        Self::bind_with_transport(&TcpTransport, address, cluster, local, security).await
     }
 
     /// Binds a listener on the given transport.
-    pub async fn bind_on(
+    pub async fn bind_with_transport(
         wire: &dyn Transport,
         address: SocketAddr,
         cluster: ClusterId,
         local: NodeId,
-        security: Security,
+        security: SecurityMode,
     ) -> Result<Self, NetError> {
-        if matches!(security, Security::Plain) && !address.ip().is_loopback() {
+        if matches!(security, SecurityMode::Plain) && !address.ip().is_loopback() {
             return Err(NetError::Security(format!(
                 "cannot listen on {address} without TLS: plaintext is allowed on loopback only"
             )));
@@ -157,9 +162,11 @@ impl Listener {
                 };
                 if let Err(error) = result {
                     rejected_connections.fetch_add(1, Ordering::Relaxed);
-                    count_rejected(error.class());
+                    count_rejected(error.metric_label());
                     // Rate-limit the log: a rejected peer retries several times a second.
-                    if let Some(occurrences) = log_limiter.count(format!("{}: {error}", peer.ip())) {
+                    if let Some(occurrences) =
+                        log_limiter.record_occurrence(format!("{}: {error}", peer.ip()))
+                    {
                         tracing::warn!(%peer, fault = %error, times = occurrences, "peer connection rejected or aborted");
                     }
                 }
@@ -177,7 +184,7 @@ fn count_rejected(reason: &'static str) {
 async fn handle_connection(
     stream: BoxedStream,
     local: (ClusterId, NodeId),
-    (security, versions): (Security, &PeerVersions),
+    (security, versions): (SecurityMode, &PeerVersions),
     sessions: &dyn SessionFactory,
 ) -> Result<(), NetError> {
     let timeout = Duration::from_secs(HANDSHAKE_SECONDS_MAX);
@@ -191,14 +198,14 @@ async fn handle_connection(
     let (connection, caller, hello) =
         tokio::time::timeout(timeout, handshake).await.map_err(|_| timed_out())??;
     let (queue, queued) = mpsc::channel(QUEUE_FRAMES_MAX);
-    let mut session = sessions.open(&hello, Outbox { queue });
+    let mut session = sessions.open(&hello, ResponseQueue { queue });
     tokio::select! {
-        result = exchange(connection, hello.stream_kind, queued, &mut *session) => result,
-        error = security::revoked(caller.as_ref()) => Err(error),
+        result = exchange_frames(connection, hello.stream_kind, queued, &mut *session) => result,
+        error = security::wait_for_revocation(caller.as_ref()) => Err(error),
     }
 }
 
-async fn exchange(
+async fn exchange_frames(
     connection: BoxedStream,
     stream_kind: StreamKind,
     mut queued: mpsc::Receiver<Frame>,
@@ -211,17 +218,17 @@ async fn exchange(
         }
         Ok(())
     };
-    tokio::select! { result = read => result, result = write_all(writer, stream_kind, &mut queued) => result }
+    tokio::select! { result = read => result, result = write_queued_frames(writer, stream_kind, &mut queued) => result }
 }
 
 /// Performs the TLS handshake, if TLS is enabled, and returns the stream and the peer's identity.
 async fn tls_handshake(
     stream: BoxedStream,
-    security: Security,
+    security: SecurityMode,
 ) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
     match security {
-        Security::Plain => Ok((stream, None)),
-        Security::Mutual(credentials) => {
+        SecurityMode::Plain => Ok((stream, None)),
+        SecurityMode::Mutual(credentials) => {
             let tls = credentials.peer_acceptor().accept(stream).await;
             let tls = tls.map_err(|error| security::handshake_error("the caller", error))?;
             let caller = RemoteIdentity::new(&credentials, tls.get_ref().1.peer_certificates());

@@ -19,7 +19,7 @@ pub struct LogRateLimiter {
 impl LogRateLimiter {
     /// Records an occurrence. If the error is due to be reported, returns the number of occurrences since its
     /// last report.
-    pub fn count(&self, kind: String) -> Option<u64> {
+    pub fn record_occurrence(&self, kind: String) -> Option<u64> {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         if reported.len() >= KINDS_MAX {
             reported.retain(|_, (reported_at, _)| reported_at.elapsed() < REPORT_INTERVAL);
@@ -51,9 +51,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn repeated_errors_are_reported_once_a_minute_with_count() {
         let limiter = LogRateLimiter::default();
-        let record = || limiter.count("10.0.0.7: no certificate".to_owned());
+        let record = || limiter.record_occurrence("10.0.0.7: no certificate".to_owned());
         assert_eq!((record(), record(), record()), (Some(1), None, None));
-        assert_eq!(limiter.count("another".to_owned()), Some(1));
+        assert_eq!(limiter.record_occurrence("another".to_owned()), Some(1));
         tokio::time::advance(REPORT_INTERVAL).await;
         assert_eq!((record(), record()), (Some(3), None));
     }

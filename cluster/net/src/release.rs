@@ -28,7 +28,7 @@
 //! add a named rule there, check it where the old and new behaviour diverge, and propose nothing
 //! that the active version does not support.
 
-use crate::known_peers::{Incarnation, KnownPeers, PeerRejection, Peers};
+use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
 use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -37,7 +37,7 @@ use tokio::sync::watch;
 
 /// The versions that a binary supports.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Release {
+pub struct ReleaseVersions {
     /// The oldest supported protocol version.
     pub protocol_min: u16,
     /// The newest supported protocol version.
@@ -46,12 +46,12 @@ pub struct Release {
     pub behaviour: u16,
 }
 
-impl Release {
+impl ReleaseVersions {
     /// The current release.
     pub const CURRENT: Self = Self { protocol_min: 3, protocol: 5, behaviour: 6 };
 
     /// The versions that the next release will advertise, for rolling upgrade tests.
-    pub const NEXT: Self = Self {
+    pub const NEXT_RELEASE: Self = Self {
         protocol_min: Self::CURRENT.protocol,
         protocol: Self::CURRENT.protocol + 1,
         behaviour: Self::CURRENT.behaviour + 1,
@@ -64,7 +64,7 @@ pub const INITIAL_BEHAVIOUR: u16 = 1;
 /// The versions and identity that a node advertises in every hello and checks in its peers. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct PeerVersions {
-    release: Release,
+    release: ReleaseVersions,
     active_behaviour: Arc<AtomicU16>,
     identity: Incarnation,
     disk: LocalDisk,
@@ -73,13 +73,13 @@ pub struct PeerVersions {
 
 impl Default for PeerVersions {
     fn default() -> Self {
-        Self::new(Release::CURRENT)
+        Self::new(ReleaseVersions::CURRENT)
     }
 }
 
 impl PeerVersions {
     /// Creates the state for a node running the given release.
-    pub fn new(release: Release) -> Self {
+    pub fn new(release: ReleaseVersions) -> Self {
         let (identity, disk, peers) = Default::default();
         Self { release, active_behaviour: Arc::new(AtomicU16::new(INITIAL_BEHAVIOUR)), identity, disk, peers }
     }
@@ -128,14 +128,14 @@ impl PeerVersions {
         trailer: &[u8],
         has_responded: bool,
     ) -> Result<(), NetError> {
-        let disk = trailer.get(Incarnation::BYTES..).unwrap_or_default();
+        let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
         let start = self
             .disk
             .check_peer(local, peer, Incarnation::decode(trailer), disk)
-            .map_err(|stale| self.reject(peer, stale))?;
-        self.peers().clear_stale(peer);
+            .map_err(|stale| self.reject_stale_disk(peer, stale))?;
+        self.lock_peers().clear_stale(peer);
         if let Some(reason) = self.disk.data_dir_mismatch((local, self.identity), disk) {
-            self.peers().record_result(peer, Some(&NetError::Rejected(reason)));
+            self.lock_peers().record_result(peer, Some(&NetError::Rejected(reason)));
         }
         if has_responded {
             self.disk.record_start(peer, start);
@@ -148,74 +148,74 @@ impl PeerVersions {
         match self.disk.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
             Some(StaleDisk::Peer(reason)) => {
-                self.peers().mark_stale(nodes.1, reason.clone());
+                self.lock_peers().mark_stale(nodes.1, reason.clone());
                 NetError::Security(reason)
             }
             Some(StaleDisk::Local(_)) | None => NetError::Rejected(reason.to_owned()),
         }
     }
 
-    fn reject(&self, peer: NodeId, stale: StaleDisk) -> NetError {
+    fn reject_stale_disk(&self, peer: NodeId, stale: StaleDisk) -> NetError {
         match stale {
             StaleDisk::Local(reason) => NetError::Rejected(reason),
             StaleDisk::Peer(reason) => {
-                self.peers().mark_stale(peer, reason.clone());
+                self.lock_peers().mark_stale(peer, reason.clone());
                 NetError::Rejected(reason)
             }
         }
     }
 
-    fn peers(&self) -> MutexGuard<'_, KnownPeers> {
+    fn lock_peers(&self) -> MutexGuard<'_, KnownPeers> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the list of known peers.
-    pub fn set_peers(&self, peers: Peers) {
-        self.peers().update(peers);
+    pub fn set_peers(&self, peers: PeerRecords) {
+        self.lock_peers().update(peers);
     }
 
     /// Returns a peer's address if the cluster directory has one.
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
-        self.peers().address_of(node)
+        self.lock_peers().address_of(node)
     }
 
     /// Records that a peer has responded at its own address.
     pub fn record_response(&self, node: NodeId, identity: Incarnation) {
-        self.peers().observe(node, identity);
+        self.lock_peers().record_incarnation(node, identity);
     }
 
     /// Records that a peer closed a connection, which may mean that it restarted.
     pub(crate) fn record_disconnect(&self, node: NodeId) {
-        self.peers().forget_start_id(node);
+        self.lock_peers().forget_start_id(node);
     }
 
     /// Verifies that a caller claiming a node id really is that node.
     pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), NetError> {
-        self.peers().admit(node, identity)
+        self.lock_peers().admit(node, identity)
     }
 
     /// Records that a peer is unreachable, or that it has accepted this node.
     pub(crate) fn record_connect_result(&self, peer: NodeId, error: Option<&NetError>) {
-        self.peers().record_result(peer, error);
+        self.lock_peers().record_result(peer, error);
     }
 
     /// Returns the last connection error for a peer, or `None` if it has been reached since.
     pub fn last_error(&self, peer: NodeId) -> Option<String> {
-        self.peers().last_error(peer)
+        self.lock_peers().last_error(peer)
     }
 
     /// Returns the callers that recently failed the node identity check, each with the cause and its message.
     pub fn rejected_callers(&self) -> Vec<(u64, PeerRejection, String)> {
-        self.peers().rejected()
+        self.lock_peers().recently_rejected_peers()
     }
 
     /// Returns the peers that reject this node, with the reasons.
     pub fn rejections_by_peers(&self) -> Vec<(u64, String)> {
-        self.peers().rejections()
+        self.lock_peers().rejections_by_peers()
     }
 
     /// Returns the versions that this node supports.
-    pub fn release(&self) -> Release {
+    pub fn release(&self) -> ReleaseVersions {
         self.release
     }
 
@@ -225,7 +225,7 @@ impl PeerVersions {
     }
 
     /// Checks that a peer is compatible with this node and returns the protocol version to use.
-    pub(crate) fn negotiate(&self, peer: Release) -> Result<u16, NetError> {
+    pub(crate) fn negotiate_protocol(&self, peer: ReleaseVersions) -> Result<u16, NetError> {
         let protocol = self.release.protocol.min(peer.protocol);
         if protocol < self.release.protocol_min.max(peer.protocol_min) {
             return Err(NetError::Rejected(format!(
@@ -251,15 +251,32 @@ mod tests {
 
     #[test]
     fn adjacent_releases_are_compatible_until_behaviour_is_raised() {
-        let (current, next) = (PeerVersions::default(), PeerVersions::new(Release::NEXT));
-        assert_eq!(current.negotiate(Release::NEXT).unwrap(), Release::CURRENT.protocol);
-        assert_eq!(next.negotiate(Release::CURRENT).unwrap(), Release::CURRENT.protocol);
-        assert_eq!(next.negotiate(Release::NEXT).unwrap(), Release::NEXT.protocol);
-        next.activate_behaviour(Release::NEXT.behaviour);
-        assert!(
-            next.negotiate(Release::CURRENT).unwrap_err().to_string().contains("install the newer release")
+        let (current, next) = (PeerVersions::default(), PeerVersions::new(ReleaseVersions::NEXT_RELEASE));
+        assert_eq!(
+            current.negotiate_protocol(ReleaseVersions::NEXT_RELEASE).unwrap(),
+            ReleaseVersions::CURRENT.protocol
         );
-        let later_release = Release { protocol_min: Release::NEXT.protocol, ..Release::NEXT };
-        assert!(current.negotiate(later_release).unwrap_err().to_string().contains("this node supports"));
+        assert_eq!(
+            next.negotiate_protocol(ReleaseVersions::CURRENT).unwrap(),
+            ReleaseVersions::CURRENT.protocol
+        );
+        assert_eq!(
+            next.negotiate_protocol(ReleaseVersions::NEXT_RELEASE).unwrap(),
+            ReleaseVersions::NEXT_RELEASE.protocol
+        );
+        next.activate_behaviour(ReleaseVersions::NEXT_RELEASE.behaviour);
+        assert!(
+            next.negotiate_protocol(ReleaseVersions::CURRENT)
+                .unwrap_err()
+                .to_string()
+                .contains("install the newer release")
+        );
+        let later_release = ReleaseVersions {
+            protocol_min: ReleaseVersions::NEXT_RELEASE.protocol,
+            ..ReleaseVersions::NEXT_RELEASE
+        };
+        assert!(
+            current.negotiate_protocol(later_release).unwrap_err().to_string().contains("this node supports")
+        );
     }
 }

@@ -3,7 +3,7 @@
 //! A node's certificate is issued for the name `node-<id>.fen`. Each side presents a certificate and verifies
 //! that the other's is signed by the cluster CA, is not revoked, and matches the claimed name.
 
-use crate::credentials::{ClientAuth, Credentials, Pem, security_error};
+use crate::credentials::{ClientAuth, Credentials, PemBundle, security_error};
 use crate::{BoxedStream, NetError, NodeId};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -20,7 +20,7 @@ pub const NODES_NAME: &str = "nodes.fen";
 
 /// The security mode of connections.
 #[derive(Clone)]
-pub enum Security {
+pub enum SecurityMode {
     /// No encryption or authentication. Loopback only, and only when explicitly requested.
     Plain,
     /// Mutual TLS.
@@ -44,16 +44,16 @@ impl RemoteIdentity {
     }
 
     /// Resolves once the certificate is revoked. The connection must then be closed.
-    pub async fn revoked(&self) -> NetError {
+    pub async fn wait_until_revoked(&self) -> NetError {
         self.credentials.until_revoked(&self.chain).await;
         NetError::Security("the remote certificate has been revoked".to_owned())
     }
 }
 
 /// Like [`RemoteIdentity::revoked`], but never resolves if the connection has no certificates.
-pub(crate) async fn revoked(remote: Option<&RemoteIdentity>) -> NetError {
+pub(crate) async fn wait_for_revocation(remote: Option<&RemoteIdentity>) -> NetError {
     match remote {
-        Some(remote) => remote.revoked().await,
+        Some(remote) => remote.wait_until_revoked().await,
         None => std::future::pending().await,
     }
 }
@@ -66,7 +66,7 @@ impl ClientAcceptor {
     /// Creates an acceptor from the same PEM inputs as [`Security::mutual`]. Both sides present a certificate
     /// issued by the CA, and negotiate HTTP/2 or HTTP/1.1.
     pub fn new(ca: &str, certificate: &str, key: &str, callers: ClientAuth) -> Result<Self, NetError> {
-        Ok(Self(Credentials::new(Pem::of(ca, certificate, key))?, callers))
+        Ok(Self(Credentials::new(PemBundle::of(ca, certificate, key))?, callers))
     }
 
     /// Creates an acceptor with credentials that can be renewed while the node runs.
@@ -156,10 +156,10 @@ fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
     })
 }
 
-impl Security {
+impl SecurityMode {
     /// Configures mutual TLS from the CA certificate and this node's certificate and key, all PEM-encoded.
-    pub fn mutual(ca: &str, certificate: &str, key: &str) -> Result<Self, NetError> {
-        Ok(Self::Mutual(Credentials::new(Pem::of(ca, certificate, key))?))
+    pub fn mutual_tls(ca: &str, certificate: &str, key: &str) -> Result<Self, NetError> {
+        Ok(Self::Mutual(Credentials::new(PemBundle::of(ca, certificate, key))?))
     }
 
     pub(crate) fn check_name(certificate: &[u8], name: &str) -> Result<(), NetError> {
@@ -193,7 +193,7 @@ mod tests {
     use std::sync::Arc;
 
     /// Runs a handshake and returns the outcome on the server and on the client.
-    async fn handshake_outcomes(server: Pem, client: Pem, to: u64) -> [String; 2] {
+    async fn handshake_outcomes(server: PemBundle, client: PemBundle, to: u64) -> [String; 2] {
         let (server, client) = (Credentials::new(server).unwrap(), Credentials::new(client).unwrap());
         let (server_io, client_io) = tokio::io::duplex(1 << 16);
         let accept = async {
@@ -219,7 +219,7 @@ mod tests {
         let (ca, other) = (CertificateAuthority::create().unwrap(), CertificateAuthority::create().unwrap());
         let issue = |issuer: &CertificateAuthority, node, days| {
             let (certificate, key) = issuer.issue_until(&[node_name(NodeId(node))], days).unwrap();
-            Pem::of(ca.certificate(), &certificate, &key)
+            PemBundle::of(ca.certificate(), &certificate, &key)
         };
         let valid = || issue(&ca, 1, 90);
         assert_eq!(handshake_outcomes(valid(), issue(&ca, 2, 90), 1).await, ["well", "well"]);
@@ -243,15 +243,16 @@ mod tests {
             "{wrong_name:?}"
         );
         let lost = issue(&ca, 2, 90);
-        let revoked = ca.revoke("", &lost.certificate).unwrap();
-        let outcomes = handshake_outcomes(Pem { revoked: revoked.clone(), ..valid() }, lost.clone(), 1).await;
+        let revoked = ca.issue_crl_revoking("", &lost.certificate).unwrap();
+        let outcomes =
+            handshake_outcomes(PemBundle { revoked: revoked.clone(), ..valid() }, lost.clone(), 1).await;
         assert!(outcomes[0].contains("certificate of the caller has been revoked"), "{outcomes:?}");
         assert!(
             outcomes[1].contains("the peer reports that this certificate has been revoked"),
             "{outcomes:?}"
         );
         assert_eq!(
-            handshake_outcomes(Pem { revoked, ..valid() }, issue(&ca, 2, 90), 1).await,
+            handshake_outcomes(PemBundle { revoked, ..valid() }, issue(&ca, 2, 90), 1).await,
             ["well", "well"]
         );
     }
@@ -264,23 +265,24 @@ mod tests {
         let [first, second] =
             [(); 2].map(|()| ca.sign_request(&request, ("clerk", "fen://person/clerk"), 1).unwrap());
         assert!(key.contains("PRIVATE KEY"));
-        let id =
-            |pem: &str| CertificateId::of(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
+        let id = |pem: &str| {
+            CertificateId::from_der(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap()
+        };
         assert_ne!(id(&first), id(&second));
         let listed = |list: &str| crate::revoked_certificates(list).unwrap();
-        let one = ca.revoke("", &first).unwrap();
+        let one = ca.issue_crl_revoking("", &first).unwrap();
         assert_eq!(listed(&one), [id(&first)].into());
         // Revoke within the same second, and from another copy of the directory, whose list is the one known
         // to the cluster.
-        let other = ca.revoke("", &second).unwrap();
-        let both = ca.revoke(&format!("{one}\n{other}"), &second).unwrap();
+        let other = ca.issue_crl_revoking("", &second).unwrap();
+        let both = ca.issue_crl_revoking(&format!("{one}\n{other}"), &second).unwrap();
         assert_eq!(listed(&both), [id(&first), id(&second)].into());
         for lists in [format!("{both}\n{one}\n{other}"), format!("{other}\n{one}\n{both}")] {
             assert_eq!(crate::newest_crls(&lists).unwrap().trim(), both.trim());
         }
         let (certificate, key) = ca.issue(&[node_name(NodeId(1))]).unwrap();
-        let pem = Pem::of(ca.certificate(), &certificate, &key);
-        let credentials = Credentials::new(Pem { revoked: one, ..pem }).unwrap();
+        let pem = PemBundle::of(ca.certificate(), &certificate, &key);
+        let credentials = Credentials::new(PemBundle { revoked: one, ..pem }).unwrap();
         assert!(credentials.is_revoked(&id(&first)) && !credentials.is_revoked(&id(&second)));
     }
 
@@ -295,13 +297,13 @@ mod tests {
         let ca = CertificateAuthority::create().unwrap();
         let issue = |node, days| {
             let (certificate, key) = ca.issue_until(&[node_name(NodeId(node))], days).unwrap();
-            Pem::of(ca.certificate(), &certificate, &key)
+            PemBundle::of(ca.certificate(), &certificate, &key)
         };
         let (first, second) = (issue(1, 5), issue(1, 90));
         let credentials = Credentials::new(first.clone()).unwrap();
         let expiry = credentials.expires_at().unwrap();
         assert!(!credentials.renew(first.clone()).unwrap(), "the credentials are unchanged");
-        let mismatched = Pem { certificate: second.certificate.clone(), ..first.clone() };
+        let mismatched = PemBundle { certificate: second.certificate.clone(), ..first.clone() };
         assert!(credentials.renew(mismatched).is_err(), "the old key does not match the new certificate");
         assert_eq!(credentials.expires_at(), Some(expiry));
         assert!(credentials.renew(second.clone()).unwrap());
@@ -315,17 +317,18 @@ mod tests {
             Arc::new(RemoteIdentity::new(&credentials, Some(&[der])))
         };
         let (open, unaffected) = (remote_for(&lost), remote_for(&other));
-        let closed = tokio::spawn(async move { open.revoked().await.to_string() });
-        let list = ca.revoke("", &lost).unwrap();
+        let closed = tokio::spawn(async move { open.wait_until_revoked().await.to_string() });
+        let list = ca.issue_crl_revoking("", &lost).unwrap();
         let foreign = CertificateAuthority::create().unwrap();
-        let foreign_list = foreign.revoke("", &foreign.issue(&["x".to_owned()]).unwrap().0).unwrap();
-        assert!(credentials.renew(Pem { revoked: foreign_list, ..second.clone() }).is_err());
-        credentials.renew(Pem { revoked: list.clone(), ..second.clone() }).unwrap();
+        let foreign_list =
+            foreign.issue_crl_revoking("", &foreign.issue(&["x".to_owned()]).unwrap().0).unwrap();
+        assert!(credentials.renew(PemBundle { revoked: foreign_list, ..second.clone() }).is_err());
+        credentials.renew(PemBundle { revoked: list.clone(), ..second.clone() }).unwrap();
         assert!(closed.await.unwrap().contains("revoked"));
         let wait_result =
-            tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.revoked()).await;
+            tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.wait_until_revoked()).await;
         assert!(wait_result.is_err(), "the other certificate is not revoked");
-        let both = ca.revoke(&list, &other).unwrap();
+        let both = ca.issue_crl_revoking(&list, &other).unwrap();
         for lists in [format!("{both}\n{list}"), format!("{list}\n{both}")] {
             assert_eq!(
                 crate::newest_crls(&lists).unwrap().trim(),
@@ -334,8 +337,8 @@ mod tests {
             );
         }
         assert_eq!(crate::newest_crls("no list").unwrap(), "");
-        credentials.renew(Pem { revoked: both, ..second }).unwrap();
-        unaffected.revoked().await;
-        remote_for(&lost).revoked().await;
+        credentials.renew(PemBundle { revoked: both, ..second }).unwrap();
+        unaffected.wait_until_revoked().await;
+        remote_for(&lost).wait_until_revoked().await;
     }
 }

@@ -95,12 +95,12 @@ pub(crate) struct LocalDisk {
     stale: Arc<watch::Sender<Option<String>>>,
     /// Whether the node may have voted or accepted entries since this start.
     is_participating: Arc<AtomicBool>,
-    peers: Arc<Mutex<BTreeMap<NodeId, PeerStarts>>>,
+    peers: Arc<Mutex<BTreeMap<NodeId, PeerStartRollbackState>>>,
 }
 
 /// The state needed to discard a peer's latest start.
 #[derive(Clone, Copy, Default, Debug)]
-struct PeerStarts {
+struct PeerStartRollbackState {
     /// The previously observed start.
     previous: Option<NodeStart>,
     /// A start that never participated.
@@ -132,7 +132,7 @@ impl LocalDisk {
         stale.clone().map_or(Ok(()), Err)
     }
 
-    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerStarts>> {
+    fn lock_peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerStartRollbackState>> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -176,7 +176,7 @@ impl LocalDisk {
             );
         }
         if trailer.is_void {
-            let mut peers = self.peers();
+            let mut peers = self.lock_peers();
             let starts = peers.entry(peer).or_default();
             starts.voided = start;
             if let Some(previous) = starts.previous.take_if(|_| history.observed(peer).start == start) {
@@ -212,7 +212,7 @@ impl LocalDisk {
     /// proves that it is aware of all its earlier starts.
     pub(crate) fn record_start(&self, peer: NodeId, start: NodeStart) {
         let Some(history) = self.history.as_ref().filter(|_| start.number != 0) else { return };
-        let mut peers = self.peers();
+        let mut peers = self.lock_peers();
         let (starts, latest) = (peers.entry(peer).or_default(), history.observed(peer).start);
         if start != latest && start != starts.voided {
             starts.previous = Some(latest);
@@ -305,7 +305,7 @@ mod tests {
     }
 
     /// Creates a node that runs as `local` and has observed `observed` of its peer.
-    fn disk(local: NodeStart, observed: NodeStart) -> LocalDisk {
+    fn test_local_disk(local: NodeStart, observed: NodeStart) -> LocalDisk {
         LocalDisk::new(Arc::new(TestHistory(local, Mutex::new(observed))))
     }
 
@@ -316,9 +316,10 @@ mod tests {
 
     #[test]
     fn peer_with_earlier_start_is_rejected_and_named() {
-        let local_disk = disk(start(4, 40), start(7, 70));
-        let presented =
-            |number, token| check_peer(&local_disk, &disk(start(number, token), NodeStart::default()), token);
+        let local_disk = test_local_disk(start(4, 40), start(7, 70));
+        let presented = |number, token| {
+            check_peer(&local_disk, &test_local_disk(start(number, token), NodeStart::default()), token)
+        };
         assert!(presented(7, 70).is_ok(), "the observed start is accepted");
         assert!(presented(8, 80).is_ok(), "the next start is accepted");
         assert!(presented(0, 90).is_ok(), "an earlier release does not count starts");
@@ -336,8 +337,8 @@ mod tests {
 
     #[test]
     fn node_stops_participating_if_peer_observed_later_start() {
-        let local_disk = disk(start(4, 40), NodeStart::default());
-        let peer = disk(start(9, 90), start(5, 50));
+        let local_disk = test_local_disk(start(4, 40), NodeStart::default());
+        let peer = test_local_disk(start(9, 90), start(5, 50));
         assert!(matches!(check_peer(&local_disk, &peer, 90), Err(StaleDisk::Local(_))));
         assert!(
             local_disk
@@ -346,7 +347,7 @@ mod tests {
                 .as_ref()
                 .is_some_and(|reason| reason.contains("node 1 has seen start 5"))
         );
-        let other = disk(start(2, 20), NodeStart::default());
+        let other = test_local_disk(start(2, 20), NodeStart::default());
         assert!(
             matches!(check_peer(&local_disk, &other, 20), Err(StaleDisk::Local(_))),
             "still stale towards peers that have observed nothing"
@@ -360,9 +361,9 @@ mod tests {
     #[test]
     fn latest_disk_can_be_restored_unless_copy_participated() {
         for is_participating in [false, true] {
-            let local_disk = disk(start(1, 10), start(4, 40));
+            let local_disk = test_local_disk(start(1, 10), start(4, 40));
             for number in [5, 6] {
-                let copy = disk(start(number, 99), NodeStart::default());
+                let copy = test_local_disk(start(number, 99), NodeStart::default());
                 let presented = check_peer(&local_disk, &copy, 99).ok().unwrap();
                 local_disk.record_start(NodeId(1), presented);
                 if is_participating {
@@ -374,7 +375,7 @@ mod tests {
                 // Its response to another hello may arrive late.
                 local_disk.record_start(NodeId(1), presented);
             }
-            let newest = disk(start(5, 50), NodeStart::default());
+            let newest = test_local_disk(start(5, 50), NodeStart::default());
             assert_eq!(check_peer(&local_disk, &newest, 50).is_err(), is_participating);
         }
     }

@@ -39,19 +39,19 @@ pub trait Acceptor: Send {
 }
 
 /// Binds a TCP listener. Errors include the address.
-pub async fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
+pub async fn bind_tcp_listener(address: SocketAddr) -> io::Result<TcpListener> {
     let with_address = |error: io::Error| io::Error::new(error.kind(), format!("{address}: {error}"));
     TcpListener::bind(address).await.map_err(with_address)
 }
 
 /// The operating system's TCP transport.
 #[derive(Clone, Copy, Default, Debug)]
-pub struct Tcp;
+pub struct TcpTransport;
 
-impl Transport for Tcp {
+impl Transport for TcpTransport {
     fn listen(&self, bind_address: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>> {
         Box::pin(async move {
-            let socket = listen_on(bind_address).await?;
+            let socket = bind_tcp_listener(bind_address).await?;
             let address = socket.local_addr()?;
             Ok(Box::new(TcpAcceptor { socket, address }) as Box<dyn Acceptor>)
         })
@@ -127,15 +127,15 @@ mod tests {
     /// closes.
     #[tokio::test]
     async fn outgoing_connection_does_not_block_its_local_port() {
-        let mut acceptor = Tcp.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        let mut acceptor = TcpTransport.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let (stream, accepted) = tokio::join!(connect(acceptor.address()), acceptor.accept());
         let (stream, (accepted_stream, _peer)) = (stream.unwrap(), accepted.unwrap());
         let local_address = stream.local_addr().unwrap();
-        drop(Tcp.listen(local_address).await.unwrap());
+        drop(TcpTransport.listen(local_address).await.unwrap());
         // Closing our side first leaves the socket in `TIME_WAIT` for a minute.
         drop(stream);
         drop(accepted_stream);
-        Tcp.listen(local_address).await.unwrap();
+        TcpTransport.listen(local_address).await.unwrap();
     }
 
     #[tokio::test]

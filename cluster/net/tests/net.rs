@@ -4,9 +4,9 @@
 
 use bytes::Bytes;
 use fen_net::{
-    CertificateAuthority, ClusterId, Frame, FrameBody, Hello, Kind, Links, Listener, ListenerHandle,
-    NetError, NodeId, Outbox, PeerVersions, Release, Security, Session, SessionFactory, StreamKind,
-    node_name,
+    CertificateAuthority, ClusterId, Frame, FrameBody, FrameKind, Hello, LinkPool, ListenerHandle, NetError,
+    NodeId, PeerListener, PeerVersions, ReleaseVersions, ResponseQueue, SecurityMode, Session,
+    SessionFactory, StreamKind, node_name,
 };
 use std::future::Future;
 use std::pin::Pin;
@@ -15,16 +15,16 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const CLUSTER: ClusterId = ClusterId(7);
-const REQUEST: Kind = Kind(Kind::FIRST_FREE);
+const REQUEST: FrameKind = FrameKind(FrameKind::FIRST_FREE);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Echoes every body in reverse.
 struct Mirror;
 
-struct MirrorSession(Outbox);
+struct MirrorSession(ResponseQueue);
 
 impl SessionFactory for Mirror {
-    fn open(&self, _hello: &Hello, outbox: Outbox) -> Box<dyn Session> {
+    fn open(&self, _hello: &Hello, outbox: ResponseQueue) -> Box<dyn Session> {
         Box::new(MirrorSession(outbox))
     }
 }
@@ -34,25 +34,25 @@ impl Session for MirrorSession {
         Box::pin(async move {
             let body: Vec<u8> = frame.body.clone().into_bytes().iter().rev().copied().collect();
             if body == b"!on" {
-                self.0.fail(frame.group, frame.id, "not that one").await;
-            } else if frame.kind != Kind::END {
+                self.0.send_failure(frame.group, frame.id, "not that one").await;
+            } else if frame.kind != FrameKind::END {
                 self.0.send(Frame { body: FrameBody::from(body), ..frame }).await;
             }
         })
     }
 }
 
-async fn start_echo_server(security: Security) -> ListenerHandle {
+async fn start_echo_server(security: SecurityMode) -> ListenerHandle {
     let listener =
-        Listener::bind("127.0.0.1:0".parse().unwrap(), CLUSTER, NodeId(1), security).await.unwrap();
+        PeerListener::bind("127.0.0.1:0".parse().unwrap(), CLUSTER, NodeId(1), security).await.unwrap();
     listener.serve(Arc::new(Mirror)).unwrap()
 }
 
-fn identities() -> (CertificateAuthority, Security, Security) {
+fn identities() -> (CertificateAuthority, SecurityMode, SecurityMode) {
     let ca = CertificateAuthority::create().unwrap();
     let issue = |node| {
         let (certificate, key) = ca.issue(&[node_name(NodeId(node))]).unwrap();
-        Security::mutual(ca.certificate(), &certificate, &key).unwrap()
+        SecurityMode::mutual_tls(ca.certificate(), &certificate, &key).unwrap()
     };
     let (one, two) = (issue(1), issue(2));
     (ca, one, two)
@@ -62,8 +62,8 @@ fn identities() -> (CertificateAuthority, Security, Security) {
 async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
     let (_ca, one, two) = identities();
     let server = start_echo_server(one).await;
-    let links = Links::new(CLUSTER, NodeId(2), two);
-    let link = links.link(NodeId(1), &server.address().to_string(), StreamKind::Append);
+    let links = LinkPool::new(CLUSTER, NodeId(2), two);
+    let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Append);
     let mut call = link.open();
     for size in [0_usize, 1, 31, 70_000, 3_000_000] {
         let mut body = FrameBody::EMPTY;
@@ -81,9 +81,9 @@ async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
 
 #[tokio::test]
 async fn rejection_carries_reason_and_oversized_frame_is_not_sent() {
-    let server = start_echo_server(Security::Plain).await;
-    let links = Links::new(CLUSTER, NodeId(2), Security::Plain);
-    let link = links.link(NodeId(1), &server.address().to_string(), StreamKind::Control);
+    let server = start_echo_server(SecurityMode::Plain).await;
+    let links = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plain);
+    let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Control);
     let rejected = link.call(REQUEST, 0, FrameBody::from(b"no!".to_vec()), TIMEOUT).await;
     assert!(matches!(rejected, Err(NetError::Rejected(reason)) if reason == "not that one"));
     let large = vec![0; StreamKind::Control.body_bytes_max() + 1];
@@ -99,7 +99,7 @@ async fn wrong_cluster_node_or_name_is_rejected() {
     let server = start_echo_server(one).await;
     let address = server.address().to_string();
     let request = async |cluster, local, to, security| {
-        let link = Links::new(cluster, local, security).link(to, &address, StreamKind::Control);
+        let link = LinkPool::new(cluster, local, security).link_to(to, &address, StreamKind::Control);
         link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await
     };
     assert!(request(ClusterId(8), NodeId(2), NodeId(1), two.clone()).await.is_err());
@@ -110,14 +110,14 @@ async fn wrong_cluster_node_or_name_is_rejected() {
     assert!(request(CLUSTER, NodeId(2), NodeId(4), two.clone()).await.is_err());
     let (_other, _one, untrusted) = identities();
     assert!(request(CLUSTER, NodeId(2), NodeId(1), untrusted).await.is_err(), "signed by a different CA");
-    assert!(request(CLUSTER, NodeId(2), NodeId(1), Security::Plain).await.is_err());
+    assert!(request(CLUSTER, NodeId(2), NodeId(1), SecurityMode::Plain).await.is_err());
     assert_eq!(request(CLUSTER, NodeId(2), NodeId(1), two).await.unwrap(), Bytes::from_static(b"cba"));
     assert!(server.rejected_connections() >= 3);
 }
 
 #[tokio::test]
 async fn malformed_input_closes_only_its_connection() {
-    let server = start_echo_server(Security::Plain).await;
+    let server = start_echo_server(SecurityMode::Plain).await;
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n................"[..], &[0; 64], b"FEN1"] {
         let mut stream = tokio::net::TcpStream::connect(server.address()).await.unwrap();
         stream.write_all(garbage).await.unwrap();
@@ -126,7 +126,7 @@ async fn malformed_input_closes_only_its_connection() {
         // Either a clean rejection or a reset. Both close the connection.
         let _result = stream.read_to_end(&mut rest).await;
     }
-    let link = Links::new(CLUSTER, NodeId(2), Security::Plain).link(
+    let link = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plain).link_to(
         NodeId(1),
         &server.address().to_string(),
         StreamKind::Control,
@@ -136,20 +136,21 @@ async fn malformed_input_closes_only_its_connection() {
 
 #[tokio::test]
 async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
-    let server = start_echo_server(Security::Plain).await;
+    let server = start_echo_server(SecurityMode::Plain).await;
     let address = server.address();
-    let link = Links::new(CLUSTER, NodeId(2), Security::Plain).link(
+    let link = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plain).link_to(
         NodeId(1),
         &address.to_string(),
         StreamKind::Control,
     );
-    assert_eq!(link.protocol(), Release::CURRENT.protocol_min);
+    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol_min);
     assert!(link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok());
-    assert_eq!(link.protocol(), Release::CURRENT.protocol);
+    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol);
     drop(server);
     while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok() {}
-    let listener = Listener::bind(address, CLUSTER, NodeId(1), Security::Plain).await.unwrap();
-    let earlier = Release { protocol: Release::CURRENT.protocol_min, ..Release::CURRENT };
+    let listener = PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plain).await.unwrap();
+    let earlier =
+        ReleaseVersions { protocol: ReleaseVersions::CURRENT.protocol_min, ..ReleaseVersions::CURRENT };
     let _server = listener.with_versions(PeerVersions::new(earlier)).serve(Arc::new(Mirror)).unwrap();
     let retry = async {
         while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_err() {
@@ -157,11 +158,12 @@ async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
         }
     };
     tokio::time::timeout(TIMEOUT, retry).await.unwrap();
-    assert_eq!(link.protocol(), earlier.protocol);
+    assert_eq!(link.protocol_version(), earlier.protocol);
 }
 
 #[tokio::test]
 async fn plaintext_is_for_loopback_only() {
-    let bound = Listener::bind("0.0.0.0:0".parse().unwrap(), CLUSTER, NodeId(1), Security::Plain).await;
+    let bound =
+        PeerListener::bind("0.0.0.0:0".parse().unwrap(), CLUSTER, NodeId(1), SecurityMode::Plain).await;
     assert!(matches!(bound, Err(NetError::Security(_))));
 }

@@ -4,9 +4,11 @@ use crate::codec::{BytesReader, BytesWriter};
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
 use crate::state_machine::{
-    Job, MachineHandle, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
+    MachineHandle, MachineJob, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
 };
-use crate::types::{LogId, LogPosition, MachineResponse, Members, Membership, Peer, StoredMembership, Types};
+use crate::types::{
+    LogId, LogPosition, MachineResponse, Members, Membership, Peer, RaftTypes, StoredMembership,
+};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -16,22 +18,23 @@ use std::io;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, Arc<dyn StateSnapshotContent>>;
-pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
+pub(crate) type RaftSnapshot =
+    openraft::type_config::alias::SnapshotOf<RaftTypes, Arc<dyn StateSnapshotContent>>;
+pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<RaftTypes>;
 
 /// The fixed replay cost of an entry (about 27 us, whatever its content), expressed as the equivalent number
 /// of payload bytes in large entries.
 const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 /// The state machine adapter. See the module documentation.
-pub(crate) struct Adapter {
+pub(crate) struct StateMachineAdapter {
     worker: MachineHandle,
     last: Option<LogId>,
     membership: StoredMembership,
     replay: Arc<ReplayBacklog>,
 }
 
-impl Adapter {
+impl StateMachineAdapter {
     /// Starts the state machine worker.
     pub(crate) fn start(
         executor: &Executor,
@@ -45,9 +48,9 @@ impl Adapter {
         Ok((Self { worker: worker.clone(), last, membership, replay }, worker))
     }
 
-    fn mark(&self) -> SnapshotMark {
+    fn snapshot_mark(&self) -> SnapshotMark {
         let membership = BytesWriter::default().stored_membership(&self.membership).finish().into();
-        SnapshotMark { position: self.last.map(LogPosition::of), membership }
+        SnapshotMark { position: self.last.map(LogPosition::from_log_id), membership }
     }
 }
 
@@ -60,25 +63,25 @@ fn decode_mark(mark: &SnapshotMark) -> io::Result<(Option<LogId>, StoredMembersh
     Ok((mark.position.map(LogPosition::log_id), membership))
 }
 
-fn snapshot(state_snapshot: StateSnapshot) -> io::Result<Snapshot> {
+fn to_raft_snapshot(state_snapshot: StateSnapshot) -> io::Result<RaftSnapshot> {
     let (last_log_id, last_membership) = decode_mark(&state_snapshot.meta)?;
-    Ok(Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: state_snapshot.content })
+    Ok(RaftSnapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: state_snapshot.content })
 }
 
-pub(crate) fn mark_of(meta: &SnapshotMeta) -> SnapshotMark {
+pub(crate) fn to_snapshot_mark(meta: &SnapshotMeta) -> SnapshotMark {
     let membership: Bytes = BytesWriter::default().stored_membership(&meta.last_membership).finish().into();
-    SnapshotMark { position: meta.last_log_id.map(LogPosition::of), membership }
+    SnapshotMark { position: meta.last_log_id.map(LogPosition::from_log_id), membership }
 }
 
 impl SnapshotMark {
     /// Returns the initial log position of a group that has these voters and starts from a snapshot. Replicas
     /// that lack the snapshot receive it.
     pub fn initial(voters: &Members) -> Self {
-        Self::at(LogPosition { term: 0, index: 1 }, voters)
+        Self::at_position(LogPosition { term: 0, index: 1 }, voters)
     }
 
     /// Returns the mark of a snapshot at any position, after which the group has these voters.
-    pub fn at(position: LogPosition, voters: &Members) -> Self {
+    pub fn at_position(position: LogPosition, voters: &Members) -> Self {
         let nodes: BTreeMap<u64, Peer> = voters.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
         let ids: BTreeSet<u64> = nodes.keys().copied().collect();
         let membership = Membership::new(vec![ids], nodes).expect("every voter has an address");
@@ -90,9 +93,9 @@ impl SnapshotMark {
     }
 }
 
-impl RaftStateMachine<Types> for Adapter {
+impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
     type SnapshotData = Arc<dyn StateSnapshotContent>;
-    type SnapshotBuilder = Builder;
+    type SnapshotBuilder = PendingSnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
         Ok((self.last, self.membership.clone()))
@@ -100,16 +103,16 @@ impl RaftStateMachine<Types> for Adapter {
 
     async fn apply<S>(&mut self, mut entries: S) -> Result<(), io::Error>
     where
-        S: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + OptionalSend,
+        S: Stream<Item = Result<EntryResponder<RaftTypes>, io::Error>> + Unpin + OptionalSend,
     {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             self.last = Some(entry.log_id);
             match entry.payload {
                 EntryPayload::Normal(entry_batch) => {
-                    self.replay.add(ENTRY_OVERHEAD_BYTES + entry_batch.body.len() as u64);
-                    let position = LogPosition::of(entry.log_id);
-                    self.worker.send(Job::Apply { position, entry_batch, responder }).await?;
+                    self.replay.add_bytes(ENTRY_OVERHEAD_BYTES + entry_batch.body.len() as u64);
+                    let position = LogPosition::from_log_id(entry.log_id);
+                    self.worker.send(MachineJob::Apply { position, entry_batch, responder }).await?;
                 }
                 EntryPayload::Blank => {
                     if let Some(responder) = responder {
@@ -124,15 +127,15 @@ impl RaftStateMachine<Types> for Adapter {
                 }
             }
         }
-        self.worker.call(Job::Barrier).await
+        self.worker.call(MachineJob::Barrier).await
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
+    async fn get_snapshot_builder(&mut self) -> PendingSnapshotBuilder {
         // Queue the job here so that it precedes every entry applied later.
         let (sender, state_snapshot) = oneshot::channel();
-        let queued = self.worker.send(Job::Checkpoint(self.mark(), sender)).await;
+        let queued = self.worker.send(MachineJob::Checkpoint(self.snapshot_mark(), sender)).await;
         self.replay.reset();
-        Builder { state_snapshot: Some(queued.map(|()| state_snapshot)) }
+        PendingSnapshotBuilder { state_snapshot: Some(queued.map(|()| state_snapshot)) }
     }
 
     async fn install_snapshot(
@@ -140,38 +143,40 @@ impl RaftStateMachine<Types> for Adapter {
         meta: &SnapshotMeta,
         snapshot: Arc<dyn StateSnapshotContent>,
     ) -> Result<(), io::Error> {
-        let state_snapshot = StateSnapshot { meta: mark_of(meta), content: snapshot };
-        self.worker.call(|done| Job::Install(state_snapshot, done)).await?;
+        let state_snapshot = StateSnapshot { meta: to_snapshot_mark(meta), content: snapshot };
+        self.worker.call(|done| MachineJob::Install(state_snapshot, done)).await?;
         self.last = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.replay.reset();
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>, io::Error> {
         // State that predates any log is not a snapshot of this log.
         let state_snapshot = self
             .worker
-            .call(Job::StateSnapshot)
+            .call(MachineJob::StateSnapshot)
             .await?
             .filter(|state_snapshot| state_snapshot.meta.position.is_some());
-        state_snapshot.map(snapshot).transpose()
+        state_snapshot.map(to_raft_snapshot).transpose()
     }
 }
 
 /// Waits for the requested snapshot.
-pub(crate) struct Builder {
+pub(crate) struct PendingSnapshotBuilder {
     state_snapshot: Option<io::Result<oneshot::Receiver<io::Result<StateSnapshot>>>>,
 }
 
-impl RaftSnapshotBuilder<Types> for Builder {
+impl RaftSnapshotBuilder<RaftTypes> for PendingSnapshotBuilder {
     type SnapshotData = Arc<dyn StateSnapshotContent>;
 
-    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
+    async fn build_snapshot(&mut self) -> Result<RaftSnapshot, io::Error> {
         let state_snapshot = self
             .state_snapshot
             .take()
             .ok_or_else(|| io::Error::other("the snapshot builder was already used"))??;
-        snapshot(state_snapshot.await.map_err(|_| io::Error::other("the state machine worker has stopped"))??)
+        to_raft_snapshot(
+            state_snapshot.await.map_err(|_| io::Error::other("the state machine worker has stopped"))??,
+        )
     }
 }

@@ -13,12 +13,12 @@
 //! election is later than with continuous ticks. The library makes that decision using its own timers. A
 //! leader that gets no response from a quorum periodically suspends its heartbeats.
 
-use crate::adapter::Adapter;
+use crate::adapter::StateMachineAdapter;
 use crate::context::RaftTiming;
-use crate::idle::{self, Activity, Follower, HeartbeatSchedule, IdleGroups};
+use crate::idle::{self, FollowerEndpoint, HeartbeatActivity, HeartbeatSchedule, IdleGroups};
 use crate::lease::{self, LeaderContact};
-use crate::types::{GroupId, IdleGroup, LogId, LogPosition, Peer, Types};
-use fen_net::{Link, Links, NodeId, StreamKind};
+use crate::types::{GroupId, IdleGroup, LogId, LogPosition, Peer, RaftTypes};
+use fen_net::{Link, LinkPool, NodeId, StreamKind};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, Raft, RaftMetrics, ServerState};
 use std::sync::Arc;
@@ -36,11 +36,11 @@ const LIBRARY_HEARTBEAT: Duration = Duration::from_secs(1);
 /// A replica's timer and its dependencies.
 pub(crate) struct HeartbeatClock {
     pub(crate) group: GroupId,
-    pub(crate) raft: Raft<Types, Adapter>,
+    pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
     pub(crate) leader_contact: LeaderContact,
-    pub(crate) activity: Activity,
+    pub(crate) activity: HeartbeatActivity,
     pub(crate) idle_groups: Arc<IdleGroups>,
-    pub(crate) links: Links,
+    pub(crate) links: LinkPool,
     pub(crate) timing: RaftTiming,
     pub(crate) disk_stalled: watch::Receiver<bool>,
 }
@@ -82,7 +82,7 @@ impl HeartbeatClock {
                 interval: if is_idle { idle_interval } else { active_interval },
             };
             let is_disk_stalled = *self.disk_stalled.borrow_and_update();
-            let since_contact = self.leader_contact.elapsed();
+            let since_contact = self.leader_contact.time_since_contact();
             if since_contact.is_some_and(|since_contact| since_contact < lease) {
                 election_timeout = self.leader_contact.tick_delay(election_timeouts[0], election_timeouts[1]);
             }
@@ -146,7 +146,7 @@ impl HeartbeatClock {
 
     /// Returns the idle state for the other voters to confirm, and their links, if they all have the complete
     /// log and support idle mode.
-    fn idle_group(&self) -> Option<(IdleGroup, Vec<(Follower, Link)>)> {
+    fn idle_group(&self) -> Option<(IdleGroup, Vec<(FollowerEndpoint, Link)>)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let local_id = metrics.id;
@@ -166,15 +166,18 @@ impl HeartbeatClock {
         }
         let follower = |(node, peer): (&u64, &Peer)| {
             let node = NodeId(*node);
-            ((node, peer.address.clone()), self.links.link(node, &peer.address, StreamKind::Control))
+            ((node, peer.address.clone()), self.links.link_to(node, &peer.address, StreamKind::Control))
         };
         let followers: Vec<_> =
             membership.nodes().filter(|(node, _)| is_follower(**node)).map(follower).collect();
-        let idle =
-            IdleGroup { group: self.group, term: metrics.current_term, end: LogPosition::of(committed) };
+        let idle = IdleGroup {
+            group: self.group,
+            term: metrics.current_term,
+            end: LogPosition::from_log_id(committed),
+        };
         followers
             .iter()
-            .all(|(_, link)| link.protocol() >= idle::MIN_PROTOCOL_VERSION)
+            .all(|(_, link)| link.protocol_version() >= idle::MIN_PROTOCOL_VERSION)
             .then_some((idle, followers))
     }
 
@@ -183,7 +186,7 @@ impl HeartbeatClock {
     async fn stay_idle(
         &mut self,
         idle: IdleGroup,
-        followers: Vec<(Follower, Link)>,
+        followers: Vec<(FollowerEndpoint, Link)>,
         schedule: HeartbeatSchedule,
     ) -> bool {
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
@@ -191,7 +194,7 @@ impl HeartbeatClock {
             return true;
         }
         self.activity.enter_idle();
-        let entry = self.idle_groups.add(idle, &self.activity, followers, schedule);
+        let entry = self.idle_groups.register_group(idle, &self.activity, followers, schedule);
         let is_running = loop {
             let sent_at = Instant::now();
             if self.raft.trigger().heartbeat().await.is_err() {
@@ -217,7 +220,7 @@ impl HeartbeatClock {
 
 /// Returns the time since the library sent the last message that a quorum acknowledged, or `None` if there is
 /// none yet.
-fn time_since_quorum_ack(metrics: &RaftMetrics<Types>) -> Option<Duration> {
+fn time_since_quorum_ack(metrics: &RaftMetrics<RaftTypes>) -> Option<Duration> {
     if metrics.membership_config.voter_ids().eq([metrics.id]) {
         return Some(Duration::ZERO);
     }
@@ -226,7 +229,7 @@ fn time_since_quorum_ack(metrics: &RaftMetrics<Types>) -> Option<Duration> {
 
 /// Returns whether the library would accept or reject a request immediately. A leader first waits for an
 /// acknowledgement from a quorum.
-pub(crate) fn is_ready(metrics: &RaftMetrics<Types>, lease: Duration) -> bool {
+pub(crate) fn is_ready(metrics: &RaftMetrics<RaftTypes>, lease: Duration) -> bool {
     let is_acked = time_since_quorum_ack(metrics).is_some_and(|elapsed| elapsed < lease / 2);
     is_acked || metrics.state != ServerState::Leader || metrics.running_state.is_err()
 }

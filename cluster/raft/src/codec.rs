@@ -4,7 +4,7 @@
 
 use crate::types::{
     CommittedEntry, CommittedLeader, EntryBatch, GroupId, IdleGroup, LeaderId, LogId, LogPosition,
-    Membership, Peer, RaftEntry, SnapshotPart, StoredMembership, Types, Vote,
+    Membership, Peer, RaftEntry, RaftTypes, SnapshotPart, StoredMembership, Vote,
 };
 use bytes::{Buf, Bytes};
 use fen_net::FrameBody;
@@ -34,7 +34,7 @@ const ENTRIES_MAX: u32 = 4_096;
 /// Maximum number of groups in one heartbeat. A cluster has fewer.
 const IDLE_GROUPS_MAX: u32 = 1 << 14;
 
-pub(crate) fn malformed(detail: &str) -> io::Error {
+pub(crate) fn malformed_message_error(detail: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("malformed message: {detail}"))
 }
 
@@ -106,32 +106,36 @@ impl BytesWriter {
 pub(crate) struct BytesReader(pub(crate) Bytes);
 
 impl BytesReader {
-    fn require(&self, bytes: usize) -> io::Result<()> {
-        if self.0.remaining() < bytes { Err(malformed("unexpected end of input")) } else { Ok(()) }
+    fn ensure_remaining(&self, bytes: usize) -> io::Result<()> {
+        if self.0.remaining() < bytes {
+            Err(malformed_message_error("unexpected end of input"))
+        } else {
+            Ok(())
+        }
     }
     pub(crate) fn u8(&mut self) -> io::Result<u8> {
-        self.require(1)?;
+        self.ensure_remaining(1)?;
         Ok(self.0.get_u8())
     }
     pub(crate) fn u16(&mut self) -> io::Result<u16> {
-        self.require(2)?;
+        self.ensure_remaining(2)?;
         Ok(self.0.get_u16_le())
     }
     pub(crate) fn u32(&mut self) -> io::Result<u32> {
-        self.require(4)?;
+        self.ensure_remaining(4)?;
         Ok(self.0.get_u32_le())
     }
     pub(crate) fn u64(&mut self) -> io::Result<u64> {
-        self.require(8)?;
+        self.ensure_remaining(8)?;
         Ok(self.0.get_u64_le())
     }
     fn count(&mut self, limit: u32) -> io::Result<u32> {
         let count = self.u32()?;
-        if count > limit { Err(malformed("count exceeds its limit")) } else { Ok(count) }
+        if count > limit { Err(malformed_message_error("count exceeds its limit")) } else { Ok(count) }
     }
-    pub(crate) fn take(&mut self, bytes: u32) -> io::Result<Bytes> {
-        let bytes = usize::try_from(bytes).map_err(|_| malformed("a length"))?;
-        self.require(bytes)?;
+    pub(crate) fn take_bytes(&mut self, bytes: u32) -> io::Result<Bytes> {
+        let bytes = usize::try_from(bytes).map_err(|_| malformed_message_error("a length"))?;
+        self.ensure_remaining(bytes)?;
         Ok(self.0.split_to(bytes))
     }
     pub(crate) fn log_id(&mut self) -> io::Result<LogId> {
@@ -141,7 +145,7 @@ impl BytesReader {
         match self.u8()? {
             0 => Ok(None),
             1 => self.log_id().map(Some),
-            _other => Err(malformed("invalid option tag")),
+            _other => Err(malformed_message_error("invalid option tag")),
         }
     }
     pub(crate) fn vote(&mut self) -> io::Result<Vote> {
@@ -161,26 +165,26 @@ impl BytesReader {
         for _node in 0..self.count(MEMBERS_MAX)? {
             let node = self.u64()?;
             let length = self.count(ADDRESS_BYTES_MAX)?;
-            let address = String::from_utf8(self.take(length)?.to_vec())
-                .map_err(|_| malformed("address is not valid UTF-8"))?;
+            let address = String::from_utf8(self.take_bytes(length)?.to_vec())
+                .map_err(|_| malformed_message_error("address is not valid UTF-8"))?;
             nodes.insert(node, Peer { address });
         }
         if configs.is_empty() && nodes.is_empty() {
             return Ok(Membership::default());
         }
-        Membership::new(configs, nodes).map_err(|error| malformed(&error.to_string()))
+        Membership::new(configs, nodes).map_err(|error| malformed_message_error(&error.to_string()))
     }
     pub(crate) fn stored_membership(&mut self) -> io::Result<StoredMembership> {
         let log_id = self.optional_log_id()?;
         Ok(StoredMembership::new(log_id, self.membership()?))
     }
     pub(crate) fn expect_end(&self) -> io::Result<()> {
-        if self.0.is_empty() { Ok(()) } else { Err(malformed("unexpected trailing bytes")) }
+        if self.0.is_empty() { Ok(()) } else { Err(malformed_message_error("unexpected trailing bytes")) }
     }
 }
 
 /// Encodes the list of a snapshot's parts, or a range of that list.
-pub(crate) fn parts(parts: &[SnapshotPart]) -> FrameBody {
+pub(crate) fn encode_snapshot_parts(parts: &[SnapshotPart]) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.count(parts.len());
     for part in parts {
@@ -196,7 +200,7 @@ pub(crate) fn read_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
     let mut parts = Vec::new();
     for _part in 0..count {
         let mut hash = [0; 16];
-        hash.copy_from_slice(&reader.take(16)?);
+        hash.copy_from_slice(&reader.take_bytes(16)?);
         parts.push(SnapshotPart { hash, bytes: reader.u64()? });
     }
     reader.expect_end()?;
@@ -204,14 +208,14 @@ pub(crate) fn read_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
 }
 
 /// Encodes the flags as a bitmap.
-pub(crate) fn bits(flags: &[bool]) -> FrameBody {
+pub(crate) fn encode_bitmap(flags: &[bool]) -> FrameBody {
     let byte = |flags: &[bool]| (0..).zip(flags).fold(0, |byte, (bit, flag)| byte | u8::from(*flag) << bit);
     FrameBody::from(flags.chunks(8).map(byte).collect::<Vec<u8>>())
 }
 
 pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
     if message.len() != count.div_ceil(8) {
-        return Err(malformed("expected one bit for each snapshot part"));
+        return Err(malformed_message_error("expected one bit for each snapshot part"));
     }
     Ok((0..count).map(|index| message[index / 8] >> (index % 8) & 1 == 1).collect())
 }
@@ -240,12 +244,12 @@ pub(crate) fn entry_from(
         kind::BLANK => EntryPayload::Blank,
         kind::ENTRY_BATCH => EntryPayload::Normal(EntryBatch { timestamp, body }),
         kind::MEMBERSHIP => EntryPayload::Membership(BytesReader(body).membership()?),
-        _unknown => return Err(malformed("unknown entry kind")),
+        _unknown => return Err(malformed_message_error("unknown entry kind")),
     };
     Ok(RaftEntry { log_id, payload })
 }
 
-pub(crate) fn append_request(request: &AppendEntriesRequest<Types>) -> FrameBody {
+pub(crate) fn append_request(request: &AppendEntriesRequest<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter(Vec::with_capacity(128 + 32 * request.entries.len()));
     writer
         .vote(&request.vote)
@@ -265,7 +269,7 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<Types>) -> FrameBody
     message
 }
 
-pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesRequest<Types>> {
+pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let (vote, prev_log_id, leader_commit) =
         (reader.vote()?, reader.optional_log_id()?, reader.optional_log_id()?);
@@ -278,16 +282,16 @@ pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesReq
     let mut next = prev_log_id.as_ref().map_or(Some(0), |id| id.index.checked_add(1));
     for (log_id, kind_number, timestamp, length) in headers {
         if Some(log_id.index) != next {
-            return Err(malformed("gap between entry indexes"));
+            return Err(malformed_message_error("gap between entry indexes"));
         }
         next = log_id.index.checked_add(1);
-        entries.push(entry_from(log_id, kind_number, timestamp, reader.take(length)?)?);
+        entries.push(entry_from(log_id, kind_number, timestamp, reader.take_bytes(length)?)?);
     }
     reader.expect_end()?;
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-pub(crate) fn append_result(result: &StreamAppendResult<Types>) -> FrameBody {
+pub(crate) fn append_result(result: &StreamAppendResult<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     match result {
         Ok(matching) => writer.u8(0).optional_log_id(matching.as_ref()),
@@ -297,13 +301,13 @@ pub(crate) fn append_result(result: &StreamAppendResult<Types>) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_append_result(message: Bytes) -> io::Result<StreamAppendResult<Types>> {
+pub(crate) fn read_append_result(message: Bytes) -> io::Result<StreamAppendResult<RaftTypes>> {
     let mut reader = BytesReader(message);
     let result = match reader.u8()? {
         0 => Ok(reader.optional_log_id()?),
         1 => Err(StreamAppendError::Conflict(reader.log_id()?)),
         2 => Err(StreamAppendError::HigherVote(reader.vote()?)),
-        _other => return Err(malformed("unknown append response type")),
+        _other => return Err(malformed_message_error("unknown append response type")),
     };
     reader.expect_end()?;
     Ok(result)
@@ -350,7 +354,7 @@ pub(crate) fn read_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
     Ok(groups)
 }
 
-pub(crate) fn vote_request(request: &VoteRequest<Types>) -> FrameBody {
+pub(crate) fn vote_request(request: &VoteRequest<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer
         .vote(&request.vote)
@@ -359,7 +363,7 @@ pub(crate) fn vote_request(request: &VoteRequest<Types>) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<Types>> {
+pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let mut request = VoteRequest::new(reader.vote()?, reader.optional_log_id()?);
     request.leadership_transfer = reader.u8()? != 0;
@@ -367,7 +371,7 @@ pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<Types>
     Ok(request)
 }
 
-pub(crate) fn vote_response(response: &VoteResponse<Types>) -> FrameBody {
+pub(crate) fn vote_response(response: &VoteResponse<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer
         .vote(&response.vote)
@@ -376,7 +380,7 @@ pub(crate) fn vote_response(response: &VoteResponse<Types>) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_vote_response(message: Bytes) -> io::Result<VoteResponse<Types>> {
+pub(crate) fn read_vote_response(message: Bytes) -> io::Result<VoteResponse<RaftTypes>> {
     let mut reader = BytesReader(message);
     let (vote, granted) = (reader.vote()?, reader.u8()? != 0);
     let response = VoteResponse::new(vote, reader.optional_log_id()?, granted);
@@ -384,13 +388,13 @@ pub(crate) fn read_vote_response(message: Bytes) -> io::Result<VoteResponse<Type
     Ok(response)
 }
 
-pub(crate) fn transfer_request(request: &TransferLeaderRequest<Types>) -> FrameBody {
+pub(crate) fn transfer_request(request: &TransferLeaderRequest<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.vote(request.from_leader()).u64(*request.to_node_id()).optional_log_id(request.last_log_id());
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_transfer_request(message: Bytes) -> io::Result<TransferLeaderRequest<Types>> {
+pub(crate) fn read_transfer_request(message: Bytes) -> io::Result<TransferLeaderRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let request = TransferLeaderRequest::new(reader.vote()?, reader.u64()?, reader.optional_log_id()?);
     reader.expect_end()?;
@@ -418,9 +422,9 @@ pub fn decode_as_every_message(bytes: &[u8]) {
 }
 
 impl CommittedEntry {
-    pub(crate) fn of(entry: &RaftEntry) -> Self {
+    pub(crate) fn from_raft_entry(entry: &RaftEntry) -> Self {
         let (kind, timestamp, body) = entry_body(entry);
-        Self { position: LogPosition::of(entry.log_id), kind, timestamp, body }
+        Self { position: LogPosition::from_log_id(entry.log_id), kind, timestamp, body }
     }
 
     /// Returns the entry's batch for the state machine, if it has one.
@@ -435,7 +439,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn request(entries: &[Vec<u8>]) -> AppendEntriesRequest<Types> {
+    fn sample_append_request(entries: &[Vec<u8>]) -> AppendEntriesRequest<RaftTypes> {
         let entry = |(index, body): (u64, &Vec<u8>)| RaftEntry {
             log_id: LogPosition { term: 3, index }.log_id(),
             payload: EntryPayload::Normal(EntryBatch { timestamp: index, body: Bytes::from(body.clone()) }),
@@ -450,7 +454,7 @@ mod tests {
 
     #[test]
     fn entry_after_maximum_index_is_rejected() {
-        let mut request = request(&[vec![1]]);
+        let mut request = sample_append_request(&[vec![1]]);
         request.prev_log_id = Some(LogPosition { term: 2, index: u64::MAX }.log_id());
         let error = read_append_request(append_request(&request).into_bytes()).unwrap_err();
         assert!(error.to_string().contains("gap between entry indexes"), "{error}");
@@ -459,11 +463,11 @@ mod tests {
     #[test]
     fn parts_and_bitmaps_round_trip() {
         let parts: Vec<SnapshotPart> =
-            (0..11_u8).map(|part| SnapshotPart::of(&vec![part; usize::from(part)])).collect();
-        assert_eq!(read_parts(super::parts(&parts).into_bytes()).unwrap(), parts);
+            (0..11_u8).map(|part| SnapshotPart::from_content(&vec![part; usize::from(part)])).collect();
+        assert_eq!(read_parts(super::encode_snapshot_parts(&parts).into_bytes()).unwrap(), parts);
         for count in 0..20 {
             let flags: Vec<bool> = (0..count).map(|index| index % 3 == 0).collect();
-            let bytes = bits(&flags).into_bytes();
+            let bytes = encode_bitmap(&flags).into_bytes();
             assert_eq!(read_bits(&bytes, count).unwrap(), flags);
             assert!(read_bits(&bytes, count + 8).is_err());
         }
@@ -498,7 +502,7 @@ mod tests {
             replacement in any::<u8>(),
             cut in any::<prop::sample::Index>(),
         ) {
-            let request = request(&bodies);
+            let request = sample_append_request(&bodies);
             let bytes = append_request(&request).into_bytes();
             let decoded = read_append_request(bytes.clone()).unwrap();
             prop_assert_eq!(&decoded.entries, &request.entries);

@@ -38,7 +38,7 @@ impl CommitNotices {
     }
 
     /// Returns whether the request must carry this commit index, and if so records it.
-    pub(crate) fn announces(&mut self, committed: Option<u64>) -> bool {
+    pub(crate) fn announce_if_due(&mut self, committed: Option<u64>) -> bool {
         let is_deferred = self.last_sent > self.last_urgent && self.announced >= self.last_urgent;
         if !is_deferred {
             self.announced = self.announced.max(committed);
@@ -53,22 +53,22 @@ mod tests {
 
     fn append(notices: &mut CommitNotices, index: u64, is_deferrable: bool, committed: u64) -> bool {
         notices.record_entry(index, is_deferrable);
-        notices.announces(Some(committed))
+        notices.announce_if_due(Some(committed))
     }
 
     #[test]
     fn only_commits_of_deferrable_entries_are_omitted() {
         let mut notices = CommitNotices::default();
-        assert!(notices.announces(Some(4)), "a probe");
+        assert!(notices.announce_if_due(Some(4)), "a probe");
         assert!(!append(&mut notices, 5, true, 4));
-        assert!(!notices.announces(Some(5)));
+        assert!(!notices.announce_if_due(Some(5)));
         assert!(append(&mut notices, 6, false, 5));
-        assert!(notices.announces(Some(6)));
+        assert!(notices.announce_if_due(Some(6)));
         // A deferrable entry overtakes the commit of an urgent one.
         assert!(append(&mut notices, 7, false, 6));
         assert!(append(&mut notices, 8, true, 6));
-        assert!(notices.announces(Some(7)));
-        assert!(!notices.announces(Some(8)));
+        assert!(notices.announce_if_due(Some(7)));
+        assert!(!notices.announce_if_due(Some(8)));
         assert!(!append(&mut notices, 9, true, 8));
     }
 
@@ -76,7 +76,7 @@ mod tests {
     fn entries_of_an_earlier_stream_count_as_urgent() {
         let mut notices = CommitNotices::default();
         assert!(append(&mut notices, 9, true, 7));
-        assert!(notices.announces(Some(8)));
-        assert!(!notices.announces(Some(9)));
+        assert!(notices.announce_if_due(Some(8)));
+        assert!(!notices.announce_if_due(Some(9)));
     }
 }

@@ -1,8 +1,8 @@
 //! The node resources and timing configuration that a group runs with.
 
-use crate::inbox::Inbox;
+use crate::inbox::SnapshotInbox;
 use crate::log_writer::LogWriter;
-use fen_net::{Links, NodeId};
+use fen_net::{LinkPool, NodeId};
 
 /// Heartbeat and election timing, which determines how quickly a group detects a failed leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,9 +30,9 @@ pub struct GroupContext<'a> {
     /// The node's log writer.
     pub log_writer: &'a LogWriter,
     /// Connections to peers.
-    pub links: Links,
+    pub links: LinkPool,
     /// Receives snapshots from peers.
-    pub inbox: Inbox,
+    pub inbox: SnapshotInbox,
     /// Heartbeat and election timing.
     pub timing: RaftTiming,
     /// A new snapshot is taken after this many bytes of entries, which roughly bounds what a restart replays.

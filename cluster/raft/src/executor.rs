@@ -49,7 +49,7 @@ pub enum BackgroundWorker<T> {
 
 impl<T> BackgroundWorker<T> {
     /// Submits a job, or drops it if the queue is full or the background worker has stopped.
-    pub fn offer(&mut self, job: T) {
+    pub fn submit_or_drop(&mut self, job: T) {
         match self {
             Self::Thread(jobs) => drop(jobs.try_send(job)),
             Self::Inline(work) => work(job),
@@ -157,12 +157,12 @@ impl Executor {
 
     /// Creates a job queue for one worker. Senders block while `capacity` jobs are queued. In a simulation
     /// nothing may block, so the queue is unbounded.
-    pub(crate) fn queue<T>(&self, capacity: usize) -> (JobSender<T>, Queue<T>) {
+    pub(crate) fn create_job_queue<T>(&self, capacity: usize) -> (JobSender<T>, JobReceiver<T>) {
         let ((sender, jobs), notify) = match self {
             Self::Threads => (crossbeam_channel::bounded(capacity), None),
             Self::Tasks(_) => (crossbeam_channel::unbounded(), Some(Arc::new(Notify::new()))),
         };
-        (JobSender { jobs: Some(sender), notify: notify.clone() }, Queue { jobs, notify })
+        (JobSender { jobs: Some(sender), notify: notify.clone() }, JobReceiver { jobs, notify })
     }
 }
 
@@ -179,9 +179,9 @@ impl<T> Clone for JobSender<T> {
 }
 
 impl<T> JobSender<T> {
-    pub(crate) fn send(&self, job: T) -> Result<(), Closed> {
+    pub(crate) fn send(&self, job: T) -> Result<(), QueueClosed> {
         let jobs = self.jobs.as_ref().expect("the sender exists until drop");
-        jobs.send(job).map_err(|_| Closed)?;
+        jobs.send(job).map_err(|_| QueueClosed)?;
         if let Some(notify) = &self.notify {
             notify.notify_one();
         }
@@ -201,22 +201,22 @@ impl<T> Drop for JobSender<T> {
 
 /// The other end of the queue has been dropped.
 #[derive(Debug)]
-pub(crate) struct Closed;
+pub(crate) struct QueueClosed;
 
 /// The receiving end of a job queue. Without a notifier, it blocks the thread on which it is awaited.
-pub(crate) struct Queue<T> {
+pub(crate) struct JobReceiver<T> {
     jobs: Receiver<T>,
     notify: Option<Arc<Notify>>,
 }
 
-impl<T> Queue<T> {
+impl<T> JobReceiver<T> {
     /// Returns the next job, or `None` on timeout.
-    pub(crate) async fn next_within(&self, timeout: Duration) -> Result<Option<T>, Closed> {
+    pub(crate) async fn next_within(&self, timeout: Duration) -> Result<Option<T>, QueueClosed> {
         let Some(notify) = &self.notify else { return self.block_for_next(timeout) };
         loop {
             match self.jobs.try_recv() {
                 Ok(job) => return Ok(Some(job)),
-                Err(TryRecvError::Disconnected) => return Err(Closed),
+                Err(TryRecvError::Disconnected) => return Err(QueueClosed),
                 Err(TryRecvError::Empty) => {
                     if tokio::time::timeout(timeout, notify.notified()).await.is_err() {
                         return Ok(None);
@@ -228,14 +228,14 @@ impl<T> Queue<T> {
 
     /// Parks the thread until there is a job. `recv_timeout` would first yield the CPU several times, which on a busy
     /// node costs a context switch each.
-    fn block_for_next(&self, timeout: Duration) -> Result<Option<T>, Closed> {
+    fn block_for_next(&self, timeout: Duration) -> Result<Option<T>, QueueClosed> {
         if let Some(job) = self.try_next() {
             return Ok(Some(job));
         }
         let mut select = Select::new();
         select.recv(&self.jobs);
         let Ok(operation) = select.select_timeout(timeout) else { return Ok(None) };
-        operation.recv(&self.jobs).map(Some).map_err(|_| Closed)
+        operation.recv(&self.jobs).map(Some).map_err(|_| QueueClosed)
     }
 
     /// Returns the next job if one is already queued.
@@ -250,9 +250,9 @@ impl<T> Queue<T> {
 }
 
 /// Waker that unparks a thread blocked on a single future.
-struct Unpark(Thread);
+struct UnparkWaker(Thread);
 
-impl Wake for Unpark {
+impl Wake for UnparkWaker {
     fn wake(self: Arc<Self>) {
         self.0.unpark();
     }
@@ -260,7 +260,7 @@ impl Wake for Unpark {
 
 /// Runs a future to completion on the current thread.
 fn block_on(work: impl Future<Output = ()>) {
-    let waker = Waker::from(Arc::new(Unpark(current())));
+    let waker = Waker::from(Arc::new(UnparkWaker(current())));
     let mut context = Context::from_waker(&waker);
     let mut work = pin!(work);
     while work.as_mut().poll(&mut context).is_pending() {
@@ -273,9 +273,9 @@ mod tests {
     use super::*;
     use std::sync::Mutex;
 
-    struct Slow;
+    struct FixedLatencyModel;
 
-    impl LatencyModel for Slow {
+    impl LatencyModel for FixedLatencyModel {
         fn job_delay(&self, _worker: &str) -> Duration {
             Duration::from_millis(10)
         }
@@ -285,7 +285,7 @@ mod tests {
     fn assert_jobs_run_in_order(executor: &Executor) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
-            let (sender, queue) = executor.queue::<u32>(2);
+            let (sender, queue) = executor.create_job_queue::<u32>(2);
             let done = Arc::new(Mutex::new(Vec::new()));
             let (finished_tx, finished_rx) = tokio::sync::oneshot::channel();
             let (worker_done, worker_executor) = (done.clone(), executor.clone());
@@ -309,6 +309,6 @@ mod tests {
     #[test]
     fn worker_behaves_the_same_on_thread_and_as_task() {
         assert_jobs_run_in_order(&Executor::Threads);
-        assert_jobs_run_in_order(&Executor::Tasks(Arc::new(Slow)));
+        assert_jobs_run_in_order(&Executor::Tasks(Arc::new(FixedLatencyModel)));
     }
 }

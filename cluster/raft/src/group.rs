@@ -56,7 +56,7 @@ impl<M: StateMachine> ReplicationGroup<M> {
         &self,
         query: impl FnOnce(&mut M) -> T + Send + 'static,
     ) -> impl Future<Output = Result<T, GroupError>> + Send {
-        downcast_result(self.replica.read(ReadQuery::new(query)))
+        downcast_result(self.replica.read_linearizable(ReadQuery::new(query)))
     }
 
     /// Returns the log index that a read starting now must wait for, confirmed by a quorum. Leader only.
@@ -108,8 +108,8 @@ impl<M: StateMachine> ReplicationGroup<M> {
     /// Returns consecutive committed entries starting at `from`, up to the limit of one read, or none if
     /// there are none yet. If this node's log starts later, so does the result. Every entry batch
     /// acknowledged on this node is included, even though the group's status reflects it slightly later.
-    pub fn committed(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
-        self.replica.committed(from)
+    pub fn read_committed_entries(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
+        self.replica.read_committed_entries(from)
     }
 
     /// Returns the index of the first entry that this node's log still retains.
@@ -120,7 +120,7 @@ impl<M: StateMachine> ReplicationGroup<M> {
     /// Records that entries up to `through` are archived, so the log no longer has to retain them for the
     /// archive.
     pub fn mark_archived(&self, through: u64) {
-        self.replica.log.release(through);
+        self.replica.log.release_through(through);
     }
 
     /// Returns whether this node leads the group and the group has no traffic, so its heartbeats are
@@ -140,12 +140,12 @@ impl<M: StateMachine> ReplicationGroup<M> {
     }
 
     /// Waits until the group's status satisfies the predicate.
-    pub async fn wait_for(
+    pub async fn wait_for_status(
         &self,
         timeout: Duration,
         mut predicate: impl FnMut(&GroupStatus) -> bool + Send,
     ) -> Result<GroupStatus, GroupError> {
-        self.replica.wait_for(timeout, &mut predicate).await
+        self.replica.wait_for_status(timeout, &mut predicate).await
     }
 
     /// Stops the group on this node. Its log is retained.

@@ -12,7 +12,7 @@
 
 use crate::codec;
 use crate::types::{GroupId, IdleGroup};
-use fen_net::{Kind, Link, NodeId};
+use fen_net::{FrameKind, Link, NodeId};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The message kind of coalesced heartbeats. The response lists the groups that the follower rejects.
-pub(crate) const KIND: Kind = Kind(28);
+pub(crate) const COALESCED_HEARTBEAT_KIND: FrameKind = FrameKind(28);
 /// The first protocol version that supports coalesced heartbeats.
 pub(crate) const MIN_PROTOCOL_VERSION: u16 = 5;
 
@@ -39,7 +39,7 @@ enum HeartbeatSource {
 
 /// The heartbeat state of a group on its leader. On other replicas the group is always awake.
 #[derive(Clone, Default)]
-pub(crate) struct Activity(Arc<ActivityState>);
+pub(crate) struct HeartbeatActivity(Arc<ActivityState>);
 
 #[derive(Default)]
 struct ActivityState {
@@ -47,7 +47,7 @@ struct ActivityState {
     is_quiet: AtomicBool,
 }
 
-impl Activity {
+impl HeartbeatActivity {
     /// Returns whether the Raft library has a current view of its followers' acknowledgements.
     pub(crate) fn is_awake(&self) -> bool {
         *self.0.state.borrow() == HeartbeatSource::Awake
@@ -65,12 +65,12 @@ impl Activity {
 
     /// Switches heartbeats back to the Raft library. Returns whether the group was idle.
     pub(crate) fn wake(&self) -> bool {
-        self.transition(HeartbeatSource::Idle, HeartbeatSource::Waking)
+        self.try_transition(HeartbeatSource::Idle, HeartbeatSource::Waking)
     }
 
     /// Marks the group as awake once the Raft library's view of its followers is current again.
     pub(crate) fn finish_waking(&self) {
-        self.transition(HeartbeatSource::Waking, HeartbeatSource::Awake);
+        self.try_transition(HeartbeatSource::Waking, HeartbeatSource::Awake);
     }
 
     /// Waits until the group is no longer idle.
@@ -87,7 +87,7 @@ impl Activity {
         self.0.is_quiet.store(is_quiet, Ordering::Relaxed);
     }
 
-    fn transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {
+    fn try_transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {
         self.0.state.send_if_modified(|state| {
             let matches = *state == from;
             if matches {
@@ -115,21 +115,21 @@ impl HeartbeatSchedule {
 }
 
 /// A node id and the address at which a group's replicas reach it.
-pub(crate) type Follower = (NodeId, String);
+pub(crate) type FollowerEndpoint = (NodeId, String);
 
-type LedGroups = BTreeMap<GroupId, (IdleGroup, Activity)>;
+type LedGroups = BTreeMap<GroupId, (IdleGroup, HeartbeatActivity)>;
 
 /// The idle groups that this node leads, indexed by follower.
 #[derive(Default)]
-pub(crate) struct IdleGroups(Mutex<BTreeMap<Follower, LedGroups>>);
+pub(crate) struct IdleGroups(Mutex<BTreeMap<FollowerEndpoint, LedGroups>>);
 
 impl IdleGroups {
     /// Includes the group in the coalesced heartbeats to its followers until the returned guard is dropped.
-    pub(crate) fn add(
+    pub(crate) fn register_group(
         self: &Arc<Self>,
         idle: IdleGroup,
-        activity: &Activity,
-        followers: Vec<(Follower, Link)>,
+        activity: &HeartbeatActivity,
+        followers: Vec<(FollowerEndpoint, Link)>,
         schedule: HeartbeatSchedule,
     ) -> IdleGuard {
         let mut by_follower = self.lock();
@@ -146,14 +146,19 @@ impl IdleGroups {
     }
 
     /// Sends heartbeats to a follower for as long as it belongs to any idle group.
-    async fn send_heartbeats(self: Arc<Self>, follower: Follower, link: Link, schedule: HeartbeatSchedule) {
+    async fn send_heartbeats(
+        self: Arc<Self>,
+        follower: FollowerEndpoint,
+        link: Link,
+        schedule: HeartbeatSchedule,
+    ) {
         loop {
             tokio::time::sleep(schedule.until_next(Instant::now())).await;
-            let Some(groups) = self.groups_of(&follower) else { return };
+            let Some(groups) = self.groups_of_follower(&follower) else { return };
             let idle: Vec<IdleGroup> = groups.iter().map(|(idle, _)| *idle).collect();
             // Time out well before the next heartbeat is due.
             let timeout = schedule.interval * 3 / 4;
-            let response = link.call(KIND, 0, codec::idle_groups(&idle), timeout).await;
+            let response = link.call(COALESCED_HEARTBEAT_KIND, 0, codec::idle_groups(&idle), timeout).await;
             let rejected = response.ok().and_then(|response| codec::read_group_ids(response).ok());
             for (idle, activity) in &groups {
                 if rejected.as_ref().is_none_or(|rejected| rejected.contains(&idle.group)) {
@@ -164,7 +169,7 @@ impl IdleGroups {
     }
 
     /// Returns a follower's idle groups. Removes the follower if it has none.
-    fn groups_of(&self, follower: &Follower) -> Option<Vec<(IdleGroup, Activity)>> {
+    fn groups_of_follower(&self, follower: &FollowerEndpoint) -> Option<Vec<(IdleGroup, HeartbeatActivity)>> {
         let mut by_follower = self.lock();
         let groups: Vec<_> = by_follower.get(follower)?.values().cloned().collect();
         if groups.is_empty() {
@@ -174,7 +179,7 @@ impl IdleGroups {
         Some(groups)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Follower, LedGroups>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<FollowerEndpoint, LedGroups>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -183,7 +188,7 @@ impl IdleGroups {
 pub(crate) struct IdleGuard {
     groups: Arc<IdleGroups>,
     group: GroupId,
-    followers: Vec<Follower>,
+    followers: Vec<FollowerEndpoint>,
 }
 
 impl Drop for IdleGuard {

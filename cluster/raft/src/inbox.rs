@@ -12,7 +12,7 @@
 //! **Invariants.** A stored part is verified against its checksum before it is relied on. None of a group's
 //! parts is removed while one of its snapshots is being received or read.
 
-use crate::codec::malformed;
+use crate::codec::malformed_message_error;
 use crate::executor::Executor;
 use crate::state_machine::StateSnapshotContent;
 use crate::types::{GroupId, SnapshotPart};
@@ -35,7 +35,7 @@ const VERIFY_CHUNK_BYTES: u64 = 1 << 20;
 
 /// On-disk storage for incoming snapshots. Cheap to clone.
 #[derive(Clone)]
-pub struct Inbox {
+pub struct SnapshotInbox {
     store: Arc<InboxStore>,
     executor: Executor,
 }
@@ -107,7 +107,7 @@ impl InboxStore {
     }
 }
 
-impl Inbox {
+impl SnapshotInbox {
     /// Creates an inbox in a dedicated directory. Removes files that were partly written when the node
     /// stopped.
     pub fn new(disk: Arc<dyn Disk>, directory: &Path, executor: Executor) -> io::Result<Self> {
@@ -130,17 +130,20 @@ impl Inbox {
 
     /// Starts receiving a group's snapshot made up of `parts`. Parts that `local` also contains are read from
     /// there.
-    pub async fn begin(
+    pub async fn begin_receiving(
         &self,
         group: GroupId,
         parts: Vec<SnapshotPart>,
         local: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<IncomingSnapshot> {
         if is_too_large(&parts) {
-            return Err(malformed("snapshot exceeds the maximum size"));
+            return Err(malformed_message_error("snapshot exceeds the maximum size"));
         }
         let store = self.store.clone();
-        self.executor.run_blocking(move || IncomingSnapshot::plan(store, group, parts, local)).await.flatten()
+        self.executor
+            .run_blocking(move || IncomingSnapshot::plan_transfer(store, group, parts, local))
+            .await
+            .flatten()
     }
 
     /// Discards the received parts, because a snapshot of the group has taken effect or the replica has
@@ -169,7 +172,7 @@ impl PartsGuard {
 
 /// The location from which a part is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Source {
+enum PartSource {
     /// The replica's own snapshot, at this offset.
     Local(u64),
     Inbox,
@@ -179,7 +182,7 @@ enum Source {
 struct PlacedPart {
     start: u64,
     part: SnapshotPart,
-    source: Source,
+    source: PartSource,
 }
 
 /// The temporary file of a part that is being written.
@@ -202,7 +205,7 @@ pub struct IncomingSnapshot {
 }
 
 impl IncomingSnapshot {
-    fn plan(
+    fn plan_transfer(
         store: Arc<InboxStore>,
         group: GroupId,
         parts: Vec<SnapshotPart>,
@@ -224,9 +227,10 @@ impl IncomingSnapshot {
         let (mut placed, mut missing_parts) =
             (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
         for part in parts {
-            let source = local_offsets.get(&part).map_or(Source::Inbox, |offset| Source::Local(*offset));
+            let source =
+                local_offsets.get(&part).map_or(PartSource::Inbox, |offset| PartSource::Local(*offset));
             // A part that occurs twice in the snapshot is transferred once.
-            let is_needed = source == Source::Inbox && part.bytes > 0 && seen.insert(part);
+            let is_needed = source == PartSource::Inbox && part.bytes > 0 && seen.insert(part);
             missing_parts.push(is_needed && !store.has_intact_part(group, &part));
             placed.push(PlacedPart { start, part, source });
             start += part.bytes;
@@ -249,15 +253,15 @@ impl IncomingSnapshot {
         while !bytes.is_empty() {
             let part_index = self.parts.partition_point(|placed| placed.start <= offset).wrapping_sub(1);
             let placed = self.parts.get(part_index).filter(|_| self.missing_parts[part_index]);
-            let placed =
-                placed.ok_or_else(|| malformed("snapshot chunk does not belong to a missing part"))?;
+            let placed = placed
+                .ok_or_else(|| malformed_message_error("snapshot chunk does not belong to a missing part"))?;
             let (part_offset, length) = (offset - placed.start, placed.part.bytes);
             let mut partial = match self.partial.take() {
                 Some(partial) if partial.part_index == part_index && partial.written == part_offset => {
                     partial
                 }
                 Some(_) | None if part_offset == 0 => self.begin_part(part_index)?,
-                Some(_) | None => return Err(malformed("snapshot chunk is out of order")),
+                Some(_) | None => return Err(malformed_message_error("snapshot chunk is out of order")),
             };
             let remaining = usize::try_from(length - part_offset).unwrap_or(usize::MAX);
             let chunk = bytes.split_to(remaining.min(bytes.len()));
@@ -288,7 +292,7 @@ impl IncomingSnapshot {
     /// Returns the snapshot if it is complete. Its parts are read from wherever they are stored.
     pub fn finish(self) -> io::Result<Arc<dyn StateSnapshotContent>> {
         if self.missing_parts.contains(&true) {
-            return Err(malformed("snapshot is missing a part"));
+            return Err(malformed_message_error("snapshot is missing a part"));
         }
         let Self { store, guard, parts, local, .. } = self;
         Ok(Arc::new(AssembledSnapshot { store, guard, parts, local, open: Mutex::default() }))
@@ -322,7 +326,7 @@ struct AssembledSnapshot {
 }
 
 impl AssembledSnapshot {
-    fn file(&self, part_index: usize) -> io::Result<Arc<dyn File>> {
+    fn open_part_file(&self, part_index: usize) -> io::Result<Arc<dyn File>> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, file)) = open.as_ref().filter(|(open_index, _)| *open_index == part_index) {
             return Ok(file.clone());
@@ -354,8 +358,10 @@ impl StateSnapshotContent for AssembledSnapshot {
             let length = remaining.min(buffer.len());
             let (head, tail) = std::mem::take(&mut buffer).split_at_mut(length);
             match (placed.source, &self.local) {
-                (Source::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
-                (Source::Local(_) | Source::Inbox, _) => self.file(part_index)?.read_at(head, part_offset)?,
+                (PartSource::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
+                (PartSource::Local(_) | PartSource::Inbox, _) => {
+                    self.open_part_file(part_index)?.read_at(head, part_offset)?
+                }
             }
             offset += length as u64;
             buffer = tail;

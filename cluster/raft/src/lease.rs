@@ -26,22 +26,22 @@ impl LeaderContact {
 
     /// Records that the Raft library received a message from a leader.
     pub(crate) fn record_leader(&self) {
-        self.record(0);
+        self.record_contact(0);
     }
 
     /// Records a coalesced heartbeat, which bypasses the Raft library. It only counts while the lease is
     /// valid: after that the library may be about to start an election, which only a message through the
     /// library can prevent.
     pub(crate) fn record_idle_leader(&self) -> bool {
-        let is_lease_valid = self.elapsed().is_some_and(|elapsed| elapsed < self.lease);
+        let is_lease_valid = self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease);
         if is_lease_valid {
-            self.record(1);
+            self.record_contact(1);
         }
         is_lease_valid
     }
 
     /// Returns the time since the last contact with a leader, if there was one.
-    pub(crate) fn elapsed(&self) -> Option<Duration> {
+    pub(crate) fn time_since_contact(&self) -> Option<Duration> {
         let encoded = Some(self.last_contact.load(Ordering::Relaxed)).filter(|encoded| *encoded > 0)?;
         Some(self.origin.elapsed().saturating_sub(Duration::from_micros(encoded >> 1)))
     }
@@ -49,7 +49,7 @@ impl LeaderContact {
     /// Returns whether this replica must reject other candidates although the Raft library would grant its
     /// vote.
     pub(crate) fn withholds_vote(&self) -> bool {
-        self.is_out_of_band() && self.elapsed().is_some_and(|elapsed| elapsed < self.lease)
+        self.is_out_of_band() && self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease)
     }
 
     /// Returns how long after the last leader contact to tick this replica's Raft library. The library
@@ -68,7 +68,7 @@ impl LeaderContact {
         self.last_contact.load(Ordering::Relaxed) & 1 == 1
     }
 
-    fn record(&self, out_of_band: u64) {
+    fn record_contact(&self, out_of_band: u64) {
         let micros = u64::try_from(self.origin.elapsed().as_micros()).unwrap_or(u64::MAX >> 1);
         self.last_contact.store((micros.max(1) << 1) | out_of_band, Ordering::Relaxed);
     }
@@ -85,32 +85,38 @@ pub(crate) fn is_quiet(since_quorum_ack: Duration, lease: Duration, period: Dura
 mod tests {
     use super::*;
 
-    const LEASE: Duration = Duration::from_millis(130);
-    const WAITS: [Duration; 2] = [Duration::from_millis(60), Duration::from_millis(130)];
+    const TEST_LEASE: Duration = Duration::from_millis(130);
+    const TICK_DELAY_BOUNDS: [Duration; 2] = [Duration::from_millis(60), Duration::from_millis(130)];
 
     #[tokio::test(start_paused = true)]
     async fn idle_heartbeat_extends_lease_and_adds_election_jitter() {
         let advance = |milliseconds| tokio::time::advance(Duration::from_millis(milliseconds));
-        let contact = LeaderContact::new(Instant::now(), LEASE);
+        let contact = LeaderContact::new(Instant::now(), TEST_LEASE);
         assert!(!contact.record_idle_leader(), "the Raft library must have seen the leader first");
         contact.record_leader();
         assert!(!contact.withholds_vote(), "the Raft library tracks this lease itself");
-        assert_eq!(contact.tick_delay(WAITS[0], WAITS[1]), LEASE);
+        assert_eq!(contact.tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1]), TEST_LEASE);
         advance(100).await;
         assert!(contact.record_idle_leader() && contact.withholds_vote());
-        let jitter: Vec<Duration> =
-            (0..20).map(|_| contact.tick_delay(WAITS[0], WAITS[1]).saturating_sub(LEASE)).collect();
-        assert!(jitter.iter().all(|wait| (WAITS[0]..WAITS[1]).contains(wait)), "{jitter:?}");
+        let jitter: Vec<Duration> = (0..20)
+            .map(|_| {
+                contact.tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1]).saturating_sub(TEST_LEASE)
+            })
+            .collect();
+        assert!(
+            jitter.iter().all(|wait| (TICK_DELAY_BOUNDS[0]..TICK_DELAY_BOUNDS[1]).contains(wait)),
+            "{jitter:?}"
+        );
         assert!(jitter.iter().any(|wait| *wait != jitter[0]), "{jitter:?}");
         advance(130).await;
         assert!(!contact.withholds_vote() && !contact.record_idle_leader(), "the lease has expired");
-        assert_eq!(contact.elapsed(), Some(LEASE));
+        assert_eq!(contact.time_since_contact(), Some(TEST_LEASE));
     }
 
     #[test]
     fn leader_without_quorum_alternates_pausing_and_sending() {
         let quiet = |since_quorum_ack| {
-            is_quiet(Duration::from_millis(since_quorum_ack), LEASE, Duration::from_millis(285))
+            is_quiet(Duration::from_millis(since_quorum_ack), TEST_LEASE, Duration::from_millis(285))
         };
         assert_eq!(
             [0, 129, 130, 414, 415, 699, 700].map(quiet),

@@ -67,12 +67,12 @@ pub use context::{GroupContext, RaftTiming};
 pub use executor::{BackgroundWorker, Executor, LatencyModel};
 #[cfg(not(test))]
 pub use group::ReplicationGroup;
-pub use inbox::{Inbox, IncomingSnapshot};
+pub use inbox::{IncomingSnapshot, SnapshotInbox};
 pub use log_writer::LogWriter;
 #[cfg(not(test))]
-pub use receive::{ForwardHandler, Groups, forward};
+pub use receive::{ForwardHandler, GroupRegistry, forward_to_leader};
 pub use state_machine::{
-    Checkpoint, Recipient, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
+    CheckpointProgress, ResponseRecipient, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
 };
 pub use status::{GroupError, GroupStatus};
 pub use types::{

@@ -2,9 +2,9 @@
 
 use crate::codec;
 use crate::executor::{Executor, JobSender};
-use crate::log_commands::{Completion, LogCommand};
-use crate::tail::{EntryContent, Tail};
-use crate::types::{GroupId, LogId, LogPosition, RaftEntry, Types, Vote};
+use crate::log_commands::{CompletionNotifier, LogCommand};
+use crate::tail::{EntryContent, SharedTail};
+use crate::types::{GroupId, LogId, LogPosition, RaftEntry, RaftTypes, Vote};
 use bytes::Bytes;
 use fen_store::wal::WalReader;
 use futures_util::{Stream, stream};
@@ -28,7 +28,7 @@ const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct GroupLog {
     group: GroupId,
-    tail: Arc<Tail>,
+    tail: Arc<SharedTail>,
     commands: JobSender<LogCommand>,
     reader: WalReader,
     executor: Executor,
@@ -38,7 +38,7 @@ pub(crate) struct GroupLog {
 impl GroupLog {
     pub(crate) fn new(
         group: GroupId,
-        tail: Arc<Tail>,
+        tail: Arc<SharedTail>,
         commands: JobSender<LogCommand>,
         reader: WalReader,
         executor: Executor,
@@ -55,9 +55,12 @@ impl GroupLog {
         self.stalled.subscribe()
     }
 
-    async fn send_and_wait(&self, make_command: impl FnOnce(Completion) -> LogCommand) -> io::Result<()> {
+    async fn send_and_wait(
+        &self,
+        make_command: impl FnOnce(CompletionNotifier) -> LogCommand,
+    ) -> io::Result<()> {
         let (sender, mut receiver) = oneshot::channel();
-        self.send(make_command(Completion::Waiting(sender)))?;
+        self.send(make_command(CompletionNotifier::Waiting(sender)))?;
         let result = if let Ok(result) = tokio::time::timeout(STALL_THRESHOLD, &mut receiver).await {
             result
         } else {
@@ -70,40 +73,40 @@ impl GroupLog {
     }
 
     /// Returns the in-memory state of the group's log.
-    pub(crate) fn tail(&self) -> Arc<Tail> {
+    pub(crate) fn tail(&self) -> Arc<SharedTail> {
         self.tail.clone()
     }
 
     /// Returns the index of the first retained entry, or of the next entry if the log is empty.
     pub(crate) fn first_index(&self) -> u64 {
-        self.tail.bounds().0.map_or(0, |purged| purged.index + 1)
+        self.tail.purged_and_last_positions().0.map_or(0, |purged| purged.index + 1)
     }
 
     /// Returns the last entry known to be committed.
-    pub(crate) fn committed(&self) -> Option<LogPosition> {
-        self.tail.committed()
+    pub(crate) fn last_committed(&self) -> Option<LogPosition> {
+        self.tail.last_committed()
     }
 
     /// Releases the hold on entries up to `through`, which no other consumer needs.
-    pub(crate) fn release(&self, through: u64) {
-        self.tail.state().release_through(through);
+    pub(crate) fn release_through(&self, through: u64) {
+        self.tail.lock_state().release_through(through);
     }
 
     /// Reads entries in `start..end`, up to the size limit of one read.
     pub(crate) async fn read(&self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
-        let contents = self.tail.contents(start, end, READ_BYTES_MAX);
+        let contents = self.tail.entry_contents(start, end, READ_BYTES_MAX);
         if contents.iter().all(|content| matches!(content, EntryContent::Cached { .. })) {
-            return contents.into_iter().map(|content| entry(&self.reader, content)).collect();
+            return contents.into_iter().map(|content| load_entry(&self.reader, content)).collect();
         }
         let reader = self.reader.clone();
         let entries = move || {
-            contents.into_iter().map(|content| entry(&reader, content)).collect::<io::Result<Vec<_>>>()
+            contents.into_iter().map(|content| load_entry(&reader, content)).collect::<io::Result<Vec<_>>>()
         };
         self.executor.run_blocking(entries).await?
     }
 }
 
-pub(crate) fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
+pub(crate) fn load_entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     match content {
         EntryContent::Cached { log_position: place, kind, timestamp, body } => {
             codec::entry_from(place.log_id(), kind, timestamp, body)
@@ -111,10 +114,10 @@ pub(crate) fn entry(reader: &WalReader, content: EntryContent) -> io::Result<Raf
         EntryContent::OnDisk { log_position: place, position } => {
             let frame = reader.read(position).map_err(io::Error::other)?;
             let stored = frame.entry().ok_or_else(|| {
-                codec::malformed("the write-ahead log has no entry at the recorded position")
+                codec::malformed_message_error("the write-ahead log has no entry at the recorded position")
             })?;
             if (stored.index.get(), stored.term) != (place.index, place.term) {
-                return Err(codec::malformed(
+                return Err(codec::malformed_message_error(
                     "the write-ahead log has a different entry at the recorded position",
                 ));
             }
@@ -134,7 +137,7 @@ pub(crate) fn leader_missing_entries_message(committed: u64, from: u64) -> Strin
 }
 
 /// Converts a range to an inclusive start and an exclusive end.
-fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
+fn half_open_bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(start) => *start,
         Bound::Excluded(start) => start.saturating_add(1),
@@ -148,12 +151,12 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     (start, end)
 }
 
-impl RaftLogReader<Types> for GroupLog {
+impl RaftLogReader<RaftTypes> for GroupLog {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> Result<Vec<RaftEntry>, io::Error> {
-        let (mut start, end) = bounds(&range);
+        let (mut start, end) = half_open_bounds(&range);
         let mut entries = Vec::new();
         loop {
             let chunk = self.read(start, end).await?;
@@ -176,7 +179,7 @@ impl RaftLogReader<Types> for GroupLog {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (start, end) = bounds(&range);
+        let (start, end) = half_open_bounds(&range);
         let state = (self.clone(), start, VecDeque::new());
         let chunks = stream::unfold(state, move |(log, mut next, mut chunk)| async move {
             if chunk.is_empty() {
@@ -197,11 +200,11 @@ impl RaftLogReader<Types> for GroupLog {
     }
 }
 
-impl RaftLogStorage<Types> for GroupLog {
+impl RaftLogStorage<RaftTypes> for GroupLog {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, io::Error> {
-        let (purged, last) = self.tail.bounds();
+    async fn get_log_state(&mut self) -> Result<LogState<RaftTypes>, io::Error> {
+        let (purged, last) = self.tail.purged_and_last_positions();
         Ok(LogState {
             last_purged_log_id: purged.map(LogPosition::log_id),
             last_log_id: last.map(LogPosition::log_id),
@@ -213,8 +216,8 @@ impl RaftLogStorage<Types> for GroupLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.tail.state().set_vote(*vote);
-        let freed = self.tail.state().purged_terms.clone();
+        self.tail.lock_state().set_vote(*vote);
+        let freed = self.tail.lock_state().purged_terms.clone();
         self.send_and_wait(|done| LogCommand::Vote {
             group: self.group,
             vote: *vote,
@@ -225,23 +228,23 @@ impl RaftLogStorage<Types> for GroupLog {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        let Some(at) = committed.map(LogPosition::of) else { return Ok(()) };
-        self.tail.state().record_commit(at);
+        let Some(at) = committed.map(LogPosition::from_log_id) else { return Ok(()) };
+        self.tail.lock_state().record_commit(at);
         self.send(LogCommand::Committed { group: self.group, at, tail: self.tail.clone() })
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        Ok(self.tail.committed().map(LogPosition::log_id))
+        Ok(self.tail.last_committed().map(LogPosition::log_id))
     }
 
-    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<(), io::Error>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<RaftTypes>) -> Result<(), io::Error>
     where
         I: IntoIterator<Item = RaftEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<RaftEntry> = entries.into_iter().collect();
         self.tail.append(&entries);
-        let (tail, done) = (self.tail.clone(), Completion::Flushed(callback));
+        let (tail, done) = (self.tail.clone(), CompletionNotifier::Flushed(callback));
         self.send(LogCommand::Entries { group: self.group, entries, tail, completion: done })
     }
 
@@ -249,17 +252,19 @@ impl RaftLogStorage<Types> for GroupLog {
         let from = last_log_id.map_or(0, |id| id.index + 1);
         // Committed entries were acknowledged to clients. A leader without them runs on a stale copy of its
         // disk, or was elected without a valid quorum.
-        if let Some(committed) = self.tail.committed().filter(|committed| committed.index >= from) {
+        if let Some(committed) = self.tail.last_committed().filter(|committed| committed.index >= from) {
             return Err(io::Error::other(leader_missing_entries_message(committed.index, from)));
         }
-        self.tail.state().truncate(from);
+        self.tail.lock_state().truncate(from);
         self.send(LogCommand::Truncate { group: self.group, from })
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         let (up_to, has_new_terms) = {
-            let mut state = self.tail.state();
-            let Some(up_to) = state.purgeable(LogPosition::of(log_id)) else { return Ok(()) };
+            let mut state = self.tail.lock_state();
+            let Some(up_to) = state.purgeable_through(LogPosition::from_log_id(log_id)) else {
+                return Ok(());
+            };
             let term_before = state.purged_term();
             state.purge(up_to);
             (up_to, term_before < Some(up_to.term))
@@ -284,7 +289,7 @@ mod tests {
         let disk = Arc::new(MemoryDisk::new());
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let log_writer = LogWriter::open(&Executor::Threads, disk, Path::new("wal"), &options, 1).unwrap();
-        let mut log = log_writer.group(GroupId(3));
+        let mut log = log_writer.group_log(GroupId(3));
         let at = |index| LogPosition { term: 1, index }.log_id();
         let entries: Vec<RaftEntry> = (1..6)
             .map(|index| codec::entry_from(at(index), codec::kind::BLANK, 0, Bytes::new()).unwrap())
@@ -293,10 +298,14 @@ mod tests {
         log.save_committed(Some(at(3))).await.unwrap();
         let error = log.truncate_after(Some(at(2))).await.unwrap_err().to_string();
         assert!(error.contains("its leader lacks them from 3 on"), "{error}");
-        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(5), "no entry is truncated");
+        assert_eq!(
+            log.tail.purged_and_last_positions().1.map(|last| last.index),
+            Some(5),
+            "no entry is truncated"
+        );
         log.truncate_after(Some(at(3))).await.unwrap();
         assert_eq!(
-            log.tail.bounds().1.map(|last| last.index),
+            log.tail.purged_and_last_positions().1.map(|last| last.index),
             Some(3),
             "uncommitted entries may be truncated"
         );
@@ -308,7 +317,7 @@ mod tests {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let log_writer =
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1).unwrap();
-        let mut log = log_writer.group(GroupId(3));
+        let mut log = log_writer.group_log(GroupId(3));
         let mut stalled = log.stalled();
         disk.set_capacity(Some(disk.used_bytes()));
         let voting = tokio::spawn(async move {

@@ -1,22 +1,22 @@
 //! Commands that a group's log sends to the log writer, and their completion callbacks.
 
-use crate::tail::Tail;
+use crate::tail::SharedTail;
 use crate::term_starts::TermStarts;
-use crate::types::{GroupId, LogPosition, RaftEntry, Types, Vote};
+use crate::types::{GroupId, LogPosition, RaftEntry, RaftTypes, Vote};
 use openraft::storage::IOFlushed;
 use std::io;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// Notified when a command is durable or has failed.
-pub(crate) enum Completion {
+pub(crate) enum CompletionNotifier {
     /// The Raft library's callback.
-    Flushed(IOFlushed<Types>),
+    Flushed(IOFlushed<RaftTypes>),
     /// A channel to the waiting caller.
     Waiting(oneshot::Sender<io::Result<()>>),
 }
 
-impl Completion {
+impl CompletionNotifier {
     pub(crate) fn complete(self, result: io::Result<()>) {
         match self {
             Self::Flushed(callback) => callback.io_completed(result),
@@ -29,13 +29,13 @@ impl Completion {
 /// A command for the log writer.
 pub(crate) enum LogCommand {
     /// Appends entries to a group's log.
-    Entries { group: GroupId, entries: Vec<RaftEntry>, tail: Arc<Tail>, completion: Completion },
+    Entries { group: GroupId, entries: Vec<RaftEntry>, tail: Arc<SharedTail>, completion: CompletionNotifier },
     /// Persists a vote and the term starts of purged entries.
-    Vote { group: GroupId, vote: Vote, purged_terms: TermStarts, completion: Completion },
+    Vote { group: GroupId, vote: Vote, purged_terms: TermStarts, completion: CompletionNotifier },
     /// Persists a group's commit index and what is known about the other replicas' logs. Not urgent.
-    Committed { group: GroupId, at: LogPosition, tail: Arc<Tail> },
+    Committed { group: GroupId, at: LogPosition, tail: Arc<SharedTail> },
     /// Discards the entries from this index on.
     Truncate { group: GroupId, from: u64 },
     /// Purges entries up to this position, then recycles the segments that no group needs any more.
-    Purge { group: GroupId, up_to: LogPosition, completion: Completion },
+    Purge { group: GroupId, up_to: LogPosition, completion: CompletionNotifier },
 }

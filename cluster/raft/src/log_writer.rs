@@ -7,14 +7,14 @@
 //! entry waits for free space.
 
 use crate::codec::{self, BytesReader, BytesWriter};
-use crate::executor::{Closed, Executor, JobSender, Queue};
+use crate::executor::{Executor, JobReceiver, JobSender, QueueClosed};
 use crate::idle::IdleGroups;
 use crate::log::GroupLog;
-use crate::log_commands::{Completion, LogCommand};
+use crate::log_commands::{CompletionNotifier, LogCommand};
 #[cfg(feature = "planted")]
-use crate::mutations::{self, Bug};
+use crate::mutations::{self, InjectableBug};
 use crate::peer_logs::PeerLogs;
-use crate::tail::{Tail, TailState};
+use crate::tail::{SharedTail, TailState};
 use crate::term_starts::TermStarts;
 use crate::types::{GroupId, LogPosition, RaftEntry};
 use crate::witness::LogWitness;
@@ -22,7 +22,8 @@ use fen_book::Timestamp;
 use fen_store::disk::Disk;
 use fen_store::disk_space::{self, DiskSpace, WaitGuard};
 use fen_store::wal::{
-    self, Control, LogIndex, Position, RecoveredFrame, SegmentNumber, Wal, WalError, WalOptions, WalReader,
+    self, FramePosition, LogIndex, RecoveredFrame, SegmentNumber, Wal, WalControl, WalError, WalOptions,
+    WalReader,
 };
 use std::collections::HashMap;
 use std::io;
@@ -39,8 +40,8 @@ const COMMIT_INDEX_FLUSH_DELAY: Duration = Duration::from_millis(50);
 /// The interval of log maintenance when there is nothing to write.
 const IDLE_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// The keys under which a group's persistent metadata is stored in the log.
-const VOTE: u16 = 1;
-const COMMITTED: u16 = 2;
+const VOTE_METADATA_KEY: u16 = 1;
+const COMMITTED_METADATA_KEY: u16 = 2;
 
 /// A node's write-ahead log, shared by all its groups. Its worker drains the queue and exits once this and
 /// the last group are dropped.
@@ -48,7 +49,7 @@ pub struct LogWriter {
     executor: Executor,
     commands: JobSender<LogCommand>,
     reader: WalReader,
-    groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
+    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>,
     cache_bytes_max: usize,
     /// The maximum bytes of each group's log retained for archiving.
     retained_bytes_max: Option<u64>,
@@ -69,17 +70,18 @@ impl LogWriter {
         cache_bytes_max: usize,
     ) -> Result<Self, WalError> {
         let mut states: HashMap<GroupId, TailState> = HashMap::new();
-        let mut visit = |position: Position, frame: RecoveredFrame<'_>| {
-            recover(&mut states, position, &frame).map_err(|error| error.to_string())
+        let mut visit = |position: FramePosition, frame: RecoveredFrame<'_>| {
+            apply_recovered_frame(&mut states, position, &frame).map_err(|error| error.to_string())
         };
         let (wal, recovery) = Wal::open(disk, directory, options, SegmentNumber::FIRST, &mut visit)?;
         if recovery.torn.is_some() {
             tracing::info!("the write-ahead log ends in a torn write; resuming from the last complete write");
         }
-        let tails =
-            states.into_iter().map(|(group, state)| (group, Arc::new(Tail::new(state, cache_bytes_max))));
+        let tails = states
+            .into_iter()
+            .map(|(group, state)| (group, Arc::new(SharedTail::new(state, cache_bytes_max))));
         let groups = Arc::new(Mutex::new(tails.collect::<HashMap<_, _>>()));
-        let (commands, queue) = executor.queue(COMMANDS_MAX);
+        let (commands, queue) = executor.create_job_queue(COMMANDS_MAX);
         let (failure_sender, failed) = watch::channel(None);
         let reader = wal.reader();
         let disk_space = DiskSpace::default();
@@ -91,7 +93,7 @@ impl LogWriter {
             staged: Vec::new(),
             failure_sender,
             disk_space: disk_space.clone(),
-            reserve: Reserve::default(),
+            reserve: SpareSegmentState::default(),
         };
         executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
             file: directory.display().to_string(),
@@ -122,14 +124,14 @@ impl LogWriter {
     }
 
     /// Returns a group's part of the log, which is empty if the group is new on this node.
-    pub(crate) fn group(&self, group: GroupId) -> GroupLog {
+    pub(crate) fn group_log(&self, group: GroupId) -> GroupLog {
         let mut groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups
             .entry(group)
-            .or_insert_with(|| Arc::new(Tail::new(TailState::default(), self.cache_bytes_max)))
+            .or_insert_with(|| Arc::new(SharedTail::new(TailState::default(), self.cache_bytes_max)))
             .clone();
         if let Some(bytes_max) = self.retained_bytes_max {
-            tail.state().enable_retention(bytes_max);
+            tail.lock_state().enable_retention(bytes_max);
         }
         GroupLog::new(group, tail, self.commands.clone(), self.reader.clone(), self.executor.clone())
     }
@@ -154,18 +156,24 @@ impl LogWriter {
         &self,
         group: GroupId,
     ) -> io::Result<(Option<LogPosition>, Vec<crate::CommittedEntry>)> {
-        let tail = self.group(group).tail();
-        let read =
-            |content| crate::log::entry(&self.reader, content).map(|entry| crate::CommittedEntry::of(&entry));
-        let entries: io::Result<_> = tail.contents(0, u64::MAX, usize::MAX).into_iter().map(read).collect();
-        Ok((tail.bounds().0, entries?))
+        let tail = self.group_log(group).tail();
+        let read = |content| {
+            crate::log::load_entry(&self.reader, content)
+                .map(|entry| crate::CommittedEntry::from_raft_entry(&entry))
+        };
+        let entries: io::Result<_> =
+            tail.entry_contents(0, u64::MAX, usize::MAX).into_iter().map(read).collect();
+        Ok((tail.purged_and_last_positions().0, entries?))
     }
 
     /// Returns the index up to which a group's log is purged. Its state machine must have applied at least
     /// that far.
-    pub fn purged(&self, group: GroupId) -> u64 {
+    pub fn last_purged_index(&self, group: GroupId) -> u64 {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
-        groups.get(&group).and_then(|tail| tail.bounds().0).map_or(0, |position| position.index)
+        groups
+            .get(&group)
+            .and_then(|tail| tail.purged_and_last_positions().0)
+            .map_or(0, |position| position.index)
     }
 
     /// Returns a view of the logs that is used to detect stale copies of disks.
@@ -189,9 +197,9 @@ fn log_position(index: LogIndex, term: u64) -> LogPosition {
 }
 
 /// Applies one log frame to the recovered state of its group.
-fn recover(
+fn apply_recovered_frame(
     states: &mut HashMap<GroupId, TailState>,
-    position: Position,
+    position: FramePosition,
     frame: &RecoveredFrame<'_>,
 ) -> io::Result<()> {
     match frame {
@@ -199,28 +207,30 @@ fn recover(
             let state = states.entry(GroupId(entry.group.get())).or_default();
             state.recover_entry(log_position(entry.index, entry.term), position)?;
         }
-        RecoveredFrame::Control(Control::Keep { group, name, body }) => {
+        RecoveredFrame::Control(WalControl::Keep { group, name, body }) => {
             let state = states.entry(GroupId(group.get())).or_default();
             let mut reader = BytesReader(bytes::Bytes::copy_from_slice(body));
             match *name {
-                VOTE => {
+                VOTE_METADATA_KEY => {
                     state.set_vote(reader.vote()?);
                     state.purged_terms.extend(TermStarts::read(&mut reader)?.positions());
                 }
-                COMMITTED => {
-                    state.set_committed(reader.optional_log_id()?.map(LogPosition::of));
+                COMMITTED_METADATA_KEY => {
+                    state.set_committed(reader.optional_log_id()?.map(LogPosition::from_log_id));
                     state.peers = PeerLogs::read(&mut reader)?;
                 }
-                _unknown => return Err(codec::malformed("group metadata record has an unknown key")),
+                _unknown => {
+                    return Err(codec::malformed_message_error("group metadata record has an unknown key"));
+                }
             }
         }
-        RecoveredFrame::Control(Control::Truncate { group, from }) => {
+        RecoveredFrame::Control(WalControl::Truncate { group, from }) => {
             states.entry(GroupId(group.get())).or_default().truncate(from.get());
         }
-        RecoveredFrame::Control(Control::Purge { group, up_to, term }) => {
+        RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
             states.entry(GroupId(group.get())).or_default().purge(log_position(*up_to, *term));
         }
-        RecoveredFrame::Control(Control::Forget { group }) => {
+        RecoveredFrame::Control(WalControl::Forget { group }) => {
             states.remove(&GroupId(group.get()));
         }
     }
@@ -231,20 +241,20 @@ fn recover(
 struct LogWorker {
     executor: Executor,
     wal: Wal,
-    queue: Queue<LogCommand>,
-    groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
+    queue: JobReceiver<LogCommand>,
+    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>,
     /// Commands that are staged but not yet durable.
     staged: Vec<StagedWrite>,
     failure_sender: watch::Sender<Option<String>>,
     disk_space: DiskSpace,
-    reserve: Reserve,
+    reserve: SpareSegmentState,
 }
 
 /// The state of the spare segment file. Heartbeat responses queue behind earlier entries, so entries waiting
 /// for disk space would block reads too. New writes are therefore rejected while there is still space for
 /// those in flight.
 #[derive(Default)]
-struct Reserve {
+struct SpareSegmentState {
     /// The segment that was active when the reserve was last checked.
     checked_segment: Option<SegmentNumber>,
     /// Set while there is no spare segment.
@@ -252,21 +262,21 @@ struct Reserve {
 }
 
 struct StagedWrite {
-    done: Completion,
+    done: CompletionNotifier,
     positions: Option<EntryPositions>,
 }
 
 /// The positions that one group's entries will have once the write completes.
 struct EntryPositions {
-    tail: Arc<Tail>,
-    entries: Vec<(LogPosition, Position)>,
+    tail: Arc<SharedTail>,
+    entries: Vec<(LogPosition, FramePosition)>,
 }
 
 impl LogWorker {
     /// Runs until all command senders are dropped. After an error it only rejects commands.
     async fn run(mut self) {
         if let Err(error) = self.serve().await {
-            self.fail(&error);
+            self.fail_all_waiters(&error);
             self.reject_remaining().await;
         }
     }
@@ -279,12 +289,12 @@ impl LogWorker {
                     timeout = COMMIT_INDEX_FLUSH_DELAY;
                     self.executor.simulate_delay("log-writer").await;
                     self.stage_queued(command).await?;
-                    if self.reserve.checked_segment != Some(self.wal.segment()) {
+                    if self.reserve.checked_segment != Some(self.wal.current_segment()) {
                         self.ensure_reserve()?;
                     }
                     has_unflushed = self.staged.is_empty();
                     #[cfg(feature = "planted")]
-                    if mutations::is_injected(Bug::AckedBeforeDurable) {
+                    if mutations::is_injected(InjectableBug::AckedBeforeDurable) {
                         self.acknowledge_early();
                         has_unflushed = true;
                     }
@@ -296,13 +306,13 @@ impl LogWorker {
                     if std::mem::take(&mut has_unflushed) {
                         self.commit()?;
                     }
-                    self.wal.settle()?;
+                    self.wal.commit_and_settle()?;
                     self.ensure_reserve()?;
                     if self.reserve.low_space_guard.is_none() {
                         timeout = IDLE_MAINTENANCE_INTERVAL;
                     }
                 }
-                Err(Closed) => return self.commit(),
+                Err(QueueClosed) => return self.commit(),
             }
         }
     }
@@ -310,8 +320,8 @@ impl LogWorker {
     /// Ensures that a spare segment exists. If there is no space for one, marks the node as low on disk
     /// space.
     fn ensure_reserve(&mut self) -> Result<(), WalError> {
-        self.reserve.checked_segment = Some(self.wal.segment());
-        match self.wal.spares().ensure_one() {
+        self.reserve.checked_segment = Some(self.wal.current_segment());
+        match self.wal.spare_pool().ensure_one() {
             Ok(()) => self.reserve.low_space_guard = None,
             Err(error @ WalError::Full { .. }) => {
                 if self.reserve.low_space_guard.is_none() {
@@ -336,7 +346,7 @@ impl LogWorker {
     #[cfg(feature = "planted")]
     fn acknowledge_early(&mut self) {
         for staged in &mut self.staged {
-            let placeholder = Completion::Waiting(tokio::sync::oneshot::channel().0);
+            let placeholder = CompletionNotifier::Waiting(tokio::sync::oneshot::channel().0);
             std::mem::replace(&mut staged.done, placeholder).complete(Ok(()));
         }
     }
@@ -360,43 +370,55 @@ impl LogWorker {
             LogCommand::Entries { group, entries, tail, completion: done } => {
                 let mut positions = EntryPositions { tail, entries: Vec::with_capacity(entries.len()) };
                 for entry in &entries {
-                    positions.entries.push((LogPosition::of(entry.log_id), self.entry(group, entry).await?));
+                    positions.entries.push((
+                        LogPosition::from_log_id(entry.log_id),
+                        self.stage_entry(group, entry).await?,
+                    ));
                 }
                 self.staged.push(StagedWrite { done, positions: Some(positions) });
             }
             #[cfg(feature = "planted")]
-            LogCommand::Vote { completion: done, .. } if mutations::is_injected(Bug::LostVote) => {
+            LogCommand::Vote { completion: done, .. } if mutations::is_injected(InjectableBug::LostVote) => {
                 done.complete(Ok(()));
             }
             #[cfg(feature = "planted")]
-            LogCommand::Truncate { .. } if mutations::is_injected(Bug::ForgottenTruncation) => {}
+            LogCommand::Truncate { .. } if mutations::is_injected(InjectableBug::ForgottenTruncation) => {}
             LogCommand::Vote { group, vote, purged_terms: freed, completion: done } => {
                 let mut encoder = BytesWriter::default();
                 freed.write(encoder.vote(&vote));
                 let body = encoder.finish();
-                let keep = Control::Keep { group: wal::GroupId::new(group.0), name: VOTE, body: &body };
-                self.control(&keep).await?;
+                let keep = WalControl::Keep {
+                    group: wal::GroupId::new(group.0),
+                    name: VOTE_METADATA_KEY,
+                    body: &body,
+                };
+                self.stage_control_record(&keep).await?;
                 self.staged.push(StagedWrite { done, positions: None });
             }
             LogCommand::Committed { group, at, tail } => {
                 let mut encoder = BytesWriter::default();
-                tail.state().peers.write(encoder.optional_log_id(Some(&at.log_id())));
+                tail.lock_state().peers.write(encoder.optional_log_id(Some(&at.log_id())));
                 let body = encoder.finish();
-                let keep = Control::Keep { group: wal::GroupId::new(group.0), name: COMMITTED, body: &body };
-                self.control(&keep).await?;
+                let keep = WalControl::Keep {
+                    group: wal::GroupId::new(group.0),
+                    name: COMMITTED_METADATA_KEY,
+                    body: &body,
+                };
+                self.stage_control_record(&keep).await?;
             }
             LogCommand::Truncate { group, from } => {
                 let from = LogIndex::new(from);
-                self.control(&Control::Truncate { group: wal::GroupId::new(group.0), from }).await?;
+                self.stage_control_record(&WalControl::Truncate { group: wal::GroupId::new(group.0), from })
+                    .await?;
             }
             LogCommand::Purge { group, up_to, completion: done } => self.purge(group, up_to, done).await?,
         }
         Ok(())
     }
 
-    async fn entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<Position, WalError> {
+    async fn stage_entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<FramePosition, WalError> {
         let (kind, timestamp, body) = codec::entry_body(entry);
-        let entry = wal::Entry {
+        let entry = wal::WalEntry {
             group: wal::GroupId::new(group.0),
             index: LogIndex::new(entry.log_id.index),
             term: *entry.log_id.leader_id,
@@ -407,7 +429,7 @@ impl LogWorker {
         self.stage_with_retry(|wal| wal.append(&entry)).await
     }
 
-    async fn control(&mut self, control: &Control<'_>) -> Result<Position, WalError> {
+    async fn stage_control_record(&mut self, control: &WalControl<'_>) -> Result<FramePosition, WalError> {
         self.stage_with_retry(|wal| wal.append_control(control)).await
     }
 
@@ -415,8 +437,8 @@ impl LogWorker {
     /// are made durable and acknowledged in the meantime.
     async fn stage_with_retry(
         &mut self,
-        mut stage: impl FnMut(&mut Wal) -> Result<Position, WalError> + Send,
-    ) -> Result<Position, WalError> {
+        mut stage: impl FnMut(&mut Wal) -> Result<FramePosition, WalError> + Send,
+    ) -> Result<FramePosition, WalError> {
         let mut space_guard = None;
         loop {
             match stage(&mut self.wal) {
@@ -438,13 +460,19 @@ impl LogWorker {
         }
     }
 
-    async fn purge(&mut self, group: GroupId, up_to: LogPosition, done: Completion) -> Result<(), WalError> {
+    async fn purge(
+        &mut self,
+        group: GroupId,
+        up_to: LogPosition,
+        done: CompletionNotifier,
+    ) -> Result<(), WalError> {
         tracing::debug!(group = group.0, up_to = up_to.index, "purging log entries");
         let index = LogIndex::new(up_to.index);
         #[cfg(feature = "planted")]
-        let index = LogIndex::new(index.get() + u64::from(mutations::is_injected(Bug::PurgeOffByOne)));
-        let purge = Control::Purge { group: wal::GroupId::new(group.0), up_to: index, term: up_to.term };
-        self.control(&purge).await?;
+        let index =
+            LogIndex::new(index.get() + u64::from(mutations::is_injected(InjectableBug::PurgeOffByOne)));
+        let purge = WalControl::Purge { group: wal::GroupId::new(group.0), up_to: index, term: up_to.term };
+        self.stage_control_record(&purge).await?;
         self.staged.push(StagedWrite { done, positions: None });
         // The purge must be durable before the segments that it frees are overwritten. The commit also
         // assigns positions to all staged entries: any entry still without one is not written yet, so it will
@@ -454,11 +482,11 @@ impl LogWorker {
             let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
             groups.values().filter_map(|tail| tail.oldest_segment()).min()
         };
-        self.wal.release(oldest.unwrap_or_else(|| self.wal.segment()))
+        self.wal.release_segments(oldest.unwrap_or_else(|| self.wal.current_segment()))
     }
 
     /// Records a fatal error and returns it to all waiters.
-    fn fail(&mut self, error: &WalError) {
+    fn fail_all_waiters(&mut self, error: &WalError) {
         let reason = error.to_string();
         tracing::error!(%reason, "the write-ahead log failed; the node must stop");
         self.failure_sender.send_replace(Some(reason.clone()));
@@ -494,26 +522,26 @@ mod tests {
     use fen_store::disk::MemoryDisk;
     use openraft::EntryPayload;
 
-    const GROUP: GroupId = GroupId(3);
+    const TEST_GROUP: GroupId = GroupId(3);
 
-    fn entry(index: u64) -> RaftEntry {
+    fn sample_entry(index: u64) -> RaftEntry {
         let body = Bytes::from(vec![7; 5_000]);
         let log_id = LogPosition { term: 1, index }.log_id();
         RaftEntry { log_id, payload: EntryPayload::Normal(EntryBatch { timestamp: index, body }) }
     }
 
-    fn done() -> Completion {
-        Completion::Waiting(tokio::sync::oneshot::channel().0)
+    fn ignored_completion() -> CompletionNotifier {
+        CompletionNotifier::Waiting(tokio::sync::oneshot::channel().0)
     }
 
     /// Creates a worker for one group with small segments.
-    fn worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<Tail>) {
+    fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedTail>) {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
-        let mut visit = |_: Position, _: RecoveredFrame<'_>| Ok(());
+        let mut visit = |_: FramePosition, _: RecoveredFrame<'_>| Ok(());
         let (wal, _) = Wal::open(disk, Path::new("wal"), &options, SegmentNumber::FIRST, &mut visit).unwrap();
-        let tail = Arc::new(Tail::new(TailState::default(), 1));
-        let groups = Arc::new(Mutex::new(HashMap::from([(GROUP, tail.clone())])));
-        let (queue, failure_sender) = (Queue::never(), watch::channel(None).0);
+        let tail = Arc::new(SharedTail::new(TailState::default(), 1));
+        let groups = Arc::new(Mutex::new(HashMap::from([(TEST_GROUP, tail.clone())])));
+        let (queue, failure_sender) = (JobReceiver::never(), watch::channel(None).0);
         let worker = LogWorker {
             executor: Executor::Threads,
             wal,
@@ -522,7 +550,7 @@ mod tests {
             staged: Vec::new(),
             failure_sender,
             disk_space: DiskSpace::default(),
-            reserve: Reserve::default(),
+            reserve: SpareSegmentState::default(),
         };
         (worker, tail)
     }
@@ -530,12 +558,13 @@ mod tests {
     #[tokio::test]
     async fn stopping_node_does_not_wait_for_disk_space() {
         let disk = Arc::new(MemoryDisk::new());
-        let (mut worker, tail) = worker(disk.clone());
+        let (mut worker, tail) = test_worker(disk.clone());
         disk.set_capacity(Some(disk.used_bytes()));
         worker.disk_space.close();
-        let entries: Vec<RaftEntry> = (0..30).map(entry).collect();
-        let result =
-            worker.write(LogCommand::Entries { group: GROUP, entries, tail, completion: done() }).await;
+        let entries: Vec<RaftEntry> = (0..30).map(sample_entry).collect();
+        let result = worker
+            .write(LogCommand::Entries { group: TEST_GROUP, entries, tail, completion: ignored_completion() })
+            .await;
         assert!(matches!(result, Err(WalError::Full { .. })), "{result:?}");
     }
 
@@ -543,20 +572,28 @@ mod tests {
     /// a position.
     #[tokio::test]
     async fn purge_keeps_segments_of_staged_entries() {
-        let (mut worker, tail) = worker(Arc::new(MemoryDisk::new()));
+        let (mut worker, tail) = test_worker(Arc::new(MemoryDisk::new()));
         let reader = worker.wal.reader();
 
-        let entries: Vec<RaftEntry> = (0..30).map(entry).collect();
+        let entries: Vec<RaftEntry> = (0..30).map(sample_entry).collect();
         tail.append(&entries);
         worker
-            .write(LogCommand::Entries { group: GROUP, entries, tail: tail.clone(), completion: done() })
+            .write(LogCommand::Entries {
+                group: TEST_GROUP,
+                entries,
+                tail: tail.clone(),
+                completion: ignored_completion(),
+            })
             .await
             .unwrap();
         let up_to = LogPosition { term: 1, index: 0 };
-        tail.state().purge(up_to);
-        worker.write(LogCommand::Purge { group: GROUP, up_to, completion: done() }).await.unwrap();
+        tail.lock_state().purge(up_to);
+        worker
+            .write(LogCommand::Purge { group: TEST_GROUP, up_to, completion: ignored_completion() })
+            .await
+            .unwrap();
 
-        let contents = tail.contents(1, 30, usize::MAX);
+        let contents = tail.entry_contents(1, 30, usize::MAX);
         assert_eq!(contents.len(), 29);
         for content in contents {
             let EntryContent::OnDisk { log_position: place, position } = content else {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 /// A plausible bug to inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub enum Bug {
+pub enum InjectableBug {
     /// Staged entries are reported as durable, but are only written once the queue is empty.
     AckedBeforeDurable = 1,
     /// A vote is granted but not persisted.
@@ -41,7 +41,7 @@ pub enum Bug {
     ClaimWithoutMoney = 15,
 }
 
-impl Bug {
+impl InjectableBug {
     /// All injectable bugs.
     pub const ALL: [Self; 15] = [
         Self::AckedBeforeDurable,
@@ -65,11 +65,11 @@ impl Bug {
 static INJECTED: AtomicU8 = AtomicU8::new(0);
 
 /// Injects a bug into this process.
-pub fn inject(bug: Bug) {
+pub fn inject(bug: InjectableBug) {
     INJECTED.store(bug as u8, Ordering::SeqCst);
 }
 
 /// Returns whether this bug is injected.
-pub fn is_injected(bug: Bug) -> bool {
+pub fn is_injected(bug: InjectableBug) -> bool {
     INJECTED.load(Ordering::SeqCst) == bug as u8
 }

@@ -1,17 +1,17 @@
 //! The sending side of replication: votes, entries, snapshots and leadership transfers, each on its own
 //! stream.
 
-use crate::adapter::Snapshot;
+use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
 use crate::commit_notices::{CommitNotices, IsDeferrable};
 use crate::executor::Executor;
-use crate::idle::Activity;
+use crate::idle::HeartbeatActivity;
 use crate::inbox;
 use crate::state_machine::StateSnapshotContent;
-use crate::tail::Tail;
-use crate::types::{GroupId, LogPosition, Peer, Types, Vote};
+use crate::tail::SharedTail;
+use crate::types::{GroupId, LogPosition, Peer, RaftTypes, Vote};
 use bytes::{Bytes, BytesMut};
-use fen_net::{FrameBody, Kind, Link, LinkCall, Links, NetError, NodeId, StreamKind};
+use fen_net::{FrameBody, FrameKind, Link, LinkCall, LinkPool, NetError, NodeId, StreamKind};
 use futures_util::{Stream, StreamExt, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -32,24 +32,24 @@ use tokio::sync::mpsc;
 
 /// Frame kinds of the replication protocol.
 pub(crate) mod kind {
-    use fen_net::Kind;
-    pub(crate) const APPEND: Kind = Kind(16);
-    pub(crate) const VOTE: Kind = Kind(17);
-    pub(crate) const PRE_VOTE: Kind = Kind(18);
-    pub(crate) const TRANSFER: Kind = Kind(19);
-    pub(crate) const STATE_SNAPSHOT_BEGIN: Kind = Kind(20);
-    pub(crate) const STATE_SNAPSHOT_CHUNK: Kind = Kind(21);
-    pub(crate) const STATE_SNAPSHOT_END: Kind = Kind(22);
-    pub(crate) const FORWARD: Kind = Kind(23);
-    pub(crate) const STATE_SNAPSHOT_PARTS: Kind = Kind(24);
-    pub(crate) const STATE_SNAPSHOT_MISSING: Kind = Kind(25);
-    pub(crate) const STATE_SNAPSHOT_KEEPALIVE: Kind = Kind(26);
+    use fen_net::FrameKind;
+    pub(crate) const APPEND: FrameKind = FrameKind(16);
+    pub(crate) const VOTE: FrameKind = FrameKind(17);
+    pub(crate) const PRE_VOTE: FrameKind = FrameKind(18);
+    pub(crate) const TRANSFER_LEADER: FrameKind = FrameKind(19);
+    pub(crate) const STATE_SNAPSHOT_BEGIN: FrameKind = FrameKind(20);
+    pub(crate) const STATE_SNAPSHOT_CHUNK: FrameKind = FrameKind(21);
+    pub(crate) const STATE_SNAPSHOT_END: FrameKind = FrameKind(22);
+    pub(crate) const FORWARD: FrameKind = FrameKind(23);
+    pub(crate) const STATE_SNAPSHOT_PARTS: FrameKind = FrameKind(24);
+    pub(crate) const STATE_SNAPSHOT_MISSING: FrameKind = FrameKind(25);
+    pub(crate) const STATE_SNAPSHOT_KEEPALIVE: FrameKind = FrameKind(26);
     /// Requires protocol version [`HEARTBEATS_SINCE`](super::HEARTBEATS_SINCE).
-    pub(crate) const HEARTBEAT: Kind = Kind(27);
+    pub(crate) const HEARTBEAT: FrameKind = FrameKind(27);
     /// Kind 28. Requires protocol version [`MIN_PROTOCOL_VERSION`](crate::idle::MIN_PROTOCOL_VERSION).
-    pub(crate) const IDLE_HEARTBEAT: Kind = crate::idle::KIND;
+    pub(crate) const IDLE_HEARTBEAT: FrameKind = crate::idle::COALESCED_HEARTBEAT_KIND;
     /// Sent before a snapshot. Earlier releases reject it as unknown.
-    pub(crate) const TERM_STARTS: Kind = Kind(29);
+    pub(crate) const TERM_STARTS: FrameKind = FrameKind(29);
 }
 
 /// First protocol version in which a heartbeat is a single request and response. Earlier versions open an
@@ -68,36 +68,36 @@ pub(crate) const STATE_SNAPSHOT_PARTS_MAX: usize = 1 << 24;
 const PARTS_PER_FRAME: usize = 1 << 16;
 
 /// Creates a group's client for each peer.
-pub(crate) struct Network {
+pub(crate) struct PeerClientFactory {
     pub(crate) group: GroupId,
-    pub(crate) links: Links,
+    pub(crate) links: LinkPool,
     pub(crate) executor: Executor,
     /// The group's log, which records what followers have acknowledged.
-    pub(crate) tail: Arc<Tail>,
-    pub(crate) activity: Activity,
+    pub(crate) tail: Arc<SharedTail>,
+    pub(crate) activity: HeartbeatActivity,
     pub(crate) is_deferrable: IsDeferrable,
 }
 
-impl RaftNetworkFactory<Types> for Network {
-    type Network = Remote;
+impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
+    type Network = PeerClient;
 
-    async fn new_client(&mut self, target: u64, node: &Peer) -> Remote {
-        self.remote(target, node, StreamKind::Append)
+    async fn new_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.create_peer_client(target, node, StreamKind::Append)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Remote {
-        Remote { heartbeats_only: true, ..self.remote(target, node, StreamKind::Control) }
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        PeerClient { heartbeats_only: true, ..self.create_peer_client(target, node, StreamKind::Control) }
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> Remote {
-        self.remote(target, node, StreamKind::Snapshot)
+    async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.create_peer_client(target, node, StreamKind::Snapshot)
     }
 }
 
-impl Network {
-    fn remote(&self, target: u64, node: &Peer, lane: StreamKind) -> Remote {
-        let link = |lane| self.links.link(NodeId(target), &node.address, lane);
-        Remote {
+impl PeerClientFactory {
+    fn create_peer_client(&self, target: u64, node: &Peer, lane: StreamKind) -> PeerClient {
+        let link = |lane| self.links.link_to(NodeId(target), &node.address, lane);
+        PeerClient {
             group: self.group,
             control: link(StreamKind::Control),
             data_link: link(lane),
@@ -105,35 +105,39 @@ impl Network {
             is_deferrable: self.is_deferrable,
             activity: self.activity.clone(),
             executor: self.executor.clone(),
-            follower: Follower { node: target, term: self.tail.state().vote_term(), tail: self.tail.clone() },
+            follower: FollowerContext {
+                node: target,
+                term: self.tail.lock_state().vote_term(),
+                tail: self.tail.clone(),
+            },
         }
     }
 }
 
 /// The remote node, and this node's term when the client was created.
 #[derive(Clone)]
-struct Follower {
+struct FollowerContext {
     node: u64,
     term: u64,
-    tail: Arc<Tail>,
+    tail: Arc<SharedTail>,
 }
 
 /// A group's client for one peer.
-pub(crate) struct Remote {
+pub(crate) struct PeerClient {
     group: GroupId,
     control: Link,
     data_link: Link,
     /// Whether this client sends only heartbeats.
     heartbeats_only: bool,
     is_deferrable: IsDeferrable,
-    activity: Activity,
+    activity: HeartbeatActivity,
     executor: Executor,
-    follower: Follower,
+    follower: FollowerContext,
 }
 
-type RemoteError = RPCError<Types>;
+type RemoteError = RPCError<RaftTypes>;
 
-fn error(error: &NetError) -> RemoteError {
+fn net_to_rpc_error(error: &NetError) -> RemoteError {
     match error {
         NetError::Rejected(reason) => RPCError::Network(NetworkError::new(&AnyError::error(reason))),
         NetError::Unreachable { .. }
@@ -149,37 +153,40 @@ fn io_to_rpc_error(error: &io::Error) -> RemoteError {
     RPCError::Network(NetworkError::new(error))
 }
 
-impl Remote {
-    async fn call(&self, frame_kind: Kind, body: FrameBody) -> Result<Bytes, RemoteError> {
-        self.control.call(frame_kind, self.group.0, body, RPC_TIMEOUT).await.map_err(|reason| error(&reason))
+impl PeerClient {
+    async fn call(&self, frame_kind: FrameKind, body: FrameBody) -> Result<Bytes, RemoteError> {
+        self.control
+            .call(frame_kind, self.group.0, body, RPC_TIMEOUT)
+            .await
+            .map_err(|reason| net_to_rpc_error(&reason))
     }
 
-    async fn heartbeat(
+    async fn send_heartbeat(
         &self,
-        request: AppendEntriesRequest<Types>,
-    ) -> Result<StreamAppendResult<Types>, RemoteError> {
+        request: AppendEntriesRequest<RaftTypes>,
+    ) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
         let response = self.call(kind::HEARTBEAT, encode_append(request, &self.follower.tail)).await?;
         codec::read_append_result(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
-impl NetStreamAppend<Types> for Remote {
+impl NetStreamAppend<RaftTypes> for PeerClient {
     /// Keeps up to [`WINDOW_REQUESTS`] requests in flight. The peer responds in request order.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RemoteError>>, RemoteError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<RaftTypes>, RemoteError>>, RemoteError>>
     where
-        S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
+        S: Stream<Item = AppendEntriesRequest<RaftTypes>> + OptionalSend + Unpin + 'static,
     {
         if self.heartbeats_only && self.activity.is_quiet() {
             let reason =
                 AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
-        if self.heartbeats_only && self.control.protocol() >= HEARTBEATS_SINCE {
-            let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.heartbeat(request)));
+        if self.heartbeats_only && self.control.protocol_version() >= HEARTBEATS_SINCE {
+            let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.send_heartbeat(request)));
             return Box::pin(async move { Ok(responses) });
         }
         let mut call = self.data_link.open();
@@ -196,8 +203,12 @@ impl NetStreamAppend<Types> for Remote {
             // A match reported for a request without entries may refer to the follower's snapshot rather than
             // its log.
             if let (Ok(Ok(Some(matching))), true) = (&response, has_entries) {
-                let Follower { node, term, tail } = &state.follower;
-                tail.state().peers.acknowledged(*node, *term, LogPosition::of(*matching));
+                let FollowerContext { node, term, tail } = &state.follower;
+                tail.lock_state().peers.record_acknowledgement(
+                    *node,
+                    *term,
+                    LogPosition::from_log_id(*matching),
+                );
             }
             let should_continue = matches!(response, Ok(Ok(_)));
             Some((response, should_continue.then_some(state)))
@@ -208,9 +219,10 @@ impl NetStreamAppend<Types> for Remote {
 
 /// Encodes a request for a follower. The commit index is capped at what is durable on this node, so the
 /// follower knows that the leader's disk held those entries.
-fn encode_append(mut request: AppendEntriesRequest<Types>, tail: &Tail) -> FrameBody {
-    let committed = request.leader_commit.map(LogPosition::of);
-    request.leader_commit = committed.and_then(|position| tail.durable(position)).map(LogPosition::log_id);
+fn encode_append(mut request: AppendEntriesRequest<RaftTypes>, tail: &SharedTail) -> FrameBody {
+    let committed = request.leader_commit.map(LogPosition::from_log_id);
+    request.leader_commit =
+        committed.and_then(|position| tail.last_durable_through(position)).map(LogPosition::log_id);
     codec::append_request(&request)
 }
 
@@ -218,17 +230,17 @@ struct ResponseStream {
     call: LinkCall,
     /// For each in-flight request, whether it carries entries.
     in_flight: mpsc::Receiver<bool>,
-    follower: Follower,
+    follower: FollowerContext,
     _send_task: SendTask,
 }
 
 impl ResponseStream {
-    async fn next(&mut self) -> Result<StreamAppendResult<Types>, RemoteError> {
+    async fn next(&mut self) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
         let timeout_error = NetError::Timeout { milliseconds: 2_000 };
         let frame = match tokio::time::timeout(RPC_TIMEOUT, self.call.next()).await {
             Ok(Ok(frame)) => frame,
-            Ok(Err(reason)) => return Err(error(&reason)),
-            Err(_elapsed) => return Err(error(&timeout_error)),
+            Ok(Err(reason)) => return Err(net_to_rpc_error(&reason)),
+            Err(_elapsed) => return Err(net_to_rpc_error(&timeout_error)),
         };
         codec::read_append_result(frame.body.into_bytes()).map_err(|error| io_to_rpc_error(&error))
     }
@@ -241,12 +253,12 @@ impl SendTask {
     fn start<S>(
         mut input: S,
         sender: fen_net::CallSender,
-        (group, tail): (GroupId, Arc<Tail>),
+        (group, tail): (GroupId, Arc<SharedTail>),
         window: mpsc::Sender<bool>,
         is_deferrable: IsDeferrable,
     ) -> Self
     where
-        S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+        S: Stream<Item = AppendEntriesRequest<RaftTypes>> + Send + Unpin + 'static,
     {
         Self(tokio::spawn(async move {
             let (mut notices, mut announced) = (CommitNotices::default(), None);
@@ -257,7 +269,7 @@ impl SendTask {
                     notices.record_entry(entry.log_id.index, can_wait);
                 }
                 let has_entries = !request.entries.is_empty();
-                if notices.announces(request.leader_commit.map(|committed| committed.index)) {
+                if notices.announce_if_due(request.leader_commit.map(|committed| committed.index)) {
                     announced = request.leader_commit;
                 } else if has_entries {
                     request.leader_commit = announced;
@@ -282,38 +294,38 @@ impl Drop for SendTask {
     }
 }
 
-impl NetVote<Types> for Remote {
+impl NetVote<RaftTypes> for PeerClient {
     async fn vote(
         &mut self,
-        request: VoteRequest<Types>,
+        request: VoteRequest<RaftTypes>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<Types>, RemoteError> {
+    ) -> Result<VoteResponse<RaftTypes>, RemoteError> {
         let body = self.call(kind::VOTE, codec::vote_request(&request)).await?;
         let response = codec::read_vote_response(body).map_err(|error| io_to_rpc_error(&error))?;
         if response.vote_granted {
-            let Follower { node, tail, .. } = &self.follower;
-            tail.state().peers.record_vote(*node, request.vote.leader_id.term);
+            let FollowerContext { node, tail, .. } = &self.follower;
+            tail.lock_state().peers.record_vote(*node, request.vote.leader_id.term);
         }
         Ok(response)
     }
 
     async fn pre_vote(
         &mut self,
-        request: VoteRequest<Types>,
+        request: VoteRequest<RaftTypes>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<Types>, RemoteError> {
+    ) -> Result<VoteResponse<RaftTypes>, RemoteError> {
         let response = self.call(kind::PRE_VOTE, codec::vote_request(&request)).await?;
         codec::read_vote_response(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
-impl NetTransferLeader<Types> for Remote {
+impl NetTransferLeader<RaftTypes> for PeerClient {
     async fn transfer_leader(
         &mut self,
-        request: TransferLeaderRequest<Types>,
+        request: TransferLeaderRequest<RaftTypes>,
         _option: RPCOption,
-    ) -> Result<TransferLeaderResponse<Types>, RemoteError> {
-        let response = self.call(kind::TRANSFER, codec::transfer_request(&request)).await?;
+    ) -> Result<TransferLeaderResponse<RaftTypes>, RemoteError> {
+        let response = self.call(kind::TRANSFER_LEADER, codec::transfer_request(&request)).await?;
         let mut reader = BytesReader(response);
         let read = |reader: &mut BytesReader| match reader.u8()? {
             0 => Ok(Ok(())),
@@ -324,13 +336,13 @@ impl NetTransferLeader<Types> for Remote {
                 expected: reader.optional_log_id()?,
                 actual: reader.optional_log_id()?,
             })),
-            _other => Err(codec::malformed("unknown response to a leadership transfer")),
+            _other => Err(codec::malformed_message_error("unknown response to a leadership transfer")),
         };
         read(&mut reader).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
-pub(crate) fn transfer_response(response: &TransferLeaderResponse<Types>) -> FrameBody {
+pub(crate) fn transfer_response(response: &TransferLeaderResponse<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     match response {
         Ok(()) => writer.u8(0),
@@ -344,16 +356,16 @@ pub(crate) fn transfer_response(response: &TransferLeaderResponse<Types>) -> Fra
     FrameBody::from(writer.finish())
 }
 
-impl NetSnapshot<Types> for Remote {
+impl NetSnapshot<RaftTypes> for PeerClient {
     type SnapshotData = Arc<dyn StateSnapshotContent>;
 
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot,
+        snapshot: RaftSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
-    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+    ) -> Result<SnapshotResponse<RaftTypes>, StreamingError<RaftTypes>> {
         let sending = self.send_state_snapshot(vote, snapshot);
         tokio::select! {
             biased;
@@ -363,19 +375,19 @@ impl NetSnapshot<Types> for Remote {
     }
 }
 
-impl Remote {
+impl PeerClient {
     /// Sends the first index of each term that the snapshot covers. A follower that halts on this message
     /// also rejects the snapshot.
     async fn send_term_starts(&self, vote: &Vote, last: LogPosition) -> Result<(), RemoteError> {
         let mut writer = BytesWriter::default();
-        self.follower.tail.state().term_starts(last).write(writer.vote(vote));
+        self.follower.tail.lock_state().term_starts(last).write(writer.vote(vote));
         match self
             .control
             .call(kind::TERM_STARTS, self.group.0, FrameBody::from(writer.finish()), RPC_TIMEOUT)
             .await
         {
             Ok(_) | Err(NetError::Rejected(_)) => Ok(()),
-            Err(reason) => Err(error(&reason)),
+            Err(reason) => Err(net_to_rpc_error(&reason)),
         }
     }
 
@@ -383,10 +395,10 @@ impl Remote {
     async fn send_state_snapshot(
         &self,
         vote: Vote,
-        snapshot: Snapshot,
-    ) -> Result<SnapshotResponse<Types>, RemoteError> {
+        snapshot: RaftSnapshot,
+    ) -> Result<SnapshotResponse<RaftTypes>, RemoteError> {
         if let Some(last) = snapshot.meta.last_log_id {
-            self.send_term_starts(&vote, LogPosition::of(last)).await?;
+            self.send_term_starts(&vote, LogPosition::from_log_id(last)).await?;
         }
         let content = snapshot.snapshot;
         let content_to_list = content.clone();
@@ -402,11 +414,11 @@ impl Remote {
         let send_part_list = async {
             send(kind::STATE_SNAPSHOT_BEGIN, FrameBody::from(writer.finish())).await?;
             for chunk in parts.chunks(PARTS_PER_FRAME) {
-                send(kind::STATE_SNAPSHOT_PARTS, codec::parts(chunk)).await?;
+                send(kind::STATE_SNAPSHOT_PARTS, codec::encode_snapshot_parts(chunk)).await?;
             }
             Ok::<(), NetError>(())
         };
-        send_part_list.await.map_err(|reason| error(&reason))?;
+        send_part_list.await.map_err(|reason| net_to_rpc_error(&reason))?;
         let missing = await_snapshot_response(&mut call, kind::STATE_SNAPSHOT_MISSING).await?;
         let missing = codec::read_bits(&missing, parts.len()).map_err(|error| io_to_rpc_error(&error))?;
         let sending = async {
@@ -415,18 +427,20 @@ impl Remote {
                 while offset < range.end {
                     let bytes = (range.end - offset).min(STATE_SNAPSHOT_CHUNK_BYTES);
                     let chunk = self.read_chunk(content.clone(), offset, bytes).await?;
-                    send(kind::STATE_SNAPSHOT_CHUNK, chunk).await.map_err(|reason| error(&reason))?;
+                    send(kind::STATE_SNAPSHOT_CHUNK, chunk)
+                        .await
+                        .map_err(|reason| net_to_rpc_error(&reason))?;
                     offset += bytes;
                 }
             }
-            send(kind::STATE_SNAPSHOT_END, FrameBody::EMPTY).await.map_err(|reason| error(&reason))
+            send(kind::STATE_SNAPSHOT_END, FrameBody::EMPTY).await.map_err(|reason| net_to_rpc_error(&reason))
         };
         // A follower that runs out of disk space reports it long before the transfer ends.
         let response = tokio::select! {
             biased;
             failed = call.next() => return Err(match failed {
-                Err(reason) => error(&reason),
-                Ok(_early) => io_to_rpc_error(&codec::malformed("response received before the snapshot was fully sent")),
+                Err(reason) => net_to_rpc_error(&reason),
+                Ok(_early) => io_to_rpc_error(&codec::malformed_message_error("response received before the snapshot was fully sent")),
             }),
             sent = sending => {
                 sent?;
@@ -456,25 +470,25 @@ impl Remote {
 }
 
 /// Waits for a response of the expected kind for as long as the receiver keeps reporting progress.
-async fn await_snapshot_response(call: &mut LinkCall, expected: Kind) -> Result<Bytes, RemoteError> {
+async fn await_snapshot_response(call: &mut LinkCall, expected: FrameKind) -> Result<Bytes, RemoteError> {
     let timeout_error = NetError::Timeout { milliseconds: 10_000 };
     loop {
         let frame = tokio::time::timeout(STATE_SNAPSHOT_TIMEOUT, call.next())
             .await
-            .map_err(|_| error(&timeout_error))?;
-        let frame = frame.map_err(|reason| error(&reason))?;
+            .map_err(|_| net_to_rpc_error(&timeout_error))?;
+        let frame = frame.map_err(|reason| net_to_rpc_error(&reason))?;
         if frame.kind == expected {
             return Ok(frame.body.into_bytes());
         }
         if frame.kind != kind::STATE_SNAPSHOT_KEEPALIVE {
-            return Err(io_to_rpc_error(&codec::malformed(
+            return Err(io_to_rpc_error(&codec::malformed_message_error(
                 "unexpected response kind during a snapshot transfer",
             )));
         }
     }
 }
 
-impl NetBackoff<Types> for Remote {
+impl NetBackoff<RaftTypes> for PeerClient {
     /// Links already back off from an unreachable peer; this only spaces out the retries.
     fn backoff(&self) -> Option<Backoff> {
         Some(Backoff::new(std::iter::repeat(Duration::from_millis(50))))

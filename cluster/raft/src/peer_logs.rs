@@ -41,7 +41,7 @@ impl PeerLogs {
     }
 
     /// Records that a follower persisted this entry while this node was leader in `term`.
-    pub(crate) fn acknowledged(&mut self, peer: u64, term: u64, position: LogPosition) {
+    pub(crate) fn record_acknowledgement(&mut self, peer: u64, term: u64, position: LogPosition) {
         self.acknowledged.insert(peer, (term, position));
     }
 
@@ -101,7 +101,7 @@ mod tests {
     fn peer_logs_round_trip_and_are_absent_in_old_markers() {
         let mut logs = PeerLogs::default();
         logs.record_vote(7, 3);
-        logs.acknowledged(2, 1, LogPosition { term: 1, index: 5 });
+        logs.record_acknowledgement(2, 1, LogPosition { term: 1, index: 5 });
         logs.record_commit(1, LogPosition { term: 1, index: 5 }, |_| false);
         let mut writer = BytesWriter::default();
         logs.write(&mut writer);

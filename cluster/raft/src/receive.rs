@@ -1,16 +1,16 @@
 //! The receiving side of replication: dispatches each frame to its group.
 
-use crate::adapter::{Snapshot, SnapshotMeta};
+use crate::adapter::{RaftSnapshot, SnapshotMeta};
 use crate::codec::{self, BytesReader, BytesWriter};
 use crate::group::ReplicationGroup;
-use crate::inbox::Inbox;
+use crate::inbox::SnapshotInbox;
 use crate::network::{self, kind};
 use crate::replica::Replica;
-use crate::state_machine::{Job, StateMachine, StateSnapshotContent};
+use crate::state_machine::{MachineJob, StateMachine, StateSnapshotContent};
 use crate::term_starts::TermStarts;
-use crate::types::{GroupId, IdleGroup, LogPosition, Types, Vote};
+use crate::types::{GroupId, IdleGroup, LogPosition, RaftTypes, Vote};
 use bytes::Bytes;
-use fen_net::{Frame, FrameBody, Hello, Kind, NodeId, Outbox, Session, SessionFactory};
+use fen_net::{Frame, FrameBody, FrameKind, Hello, NodeId, ResponseQueue, Session, SessionFactory};
 use futures_util::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
@@ -51,7 +51,7 @@ pub trait ForwardHandler: Send + Sync + 'static {
 }
 
 /// Forwards a client request to the leader of its group.
-pub async fn forward(
+pub async fn forward_to_leader(
     link: &fen_net::Link,
     group: GroupId,
     request: Bytes,
@@ -62,16 +62,16 @@ pub async fn forward(
 
 /// Registry of a node's groups, used to route frames from peers.
 #[derive(Clone)]
-pub struct Groups {
+pub struct GroupRegistry {
     replicas: Arc<RwLock<HashMap<GroupId, Replica>>>,
     serve: Arc<dyn ForwardHandler>,
     forwarded: Arc<Semaphore>,
-    inbox: Inbox,
+    inbox: SnapshotInbox,
 }
 
-impl Groups {
+impl GroupRegistry {
     /// Creates an empty registry. Snapshots from peers are received through `inbox`.
-    pub fn new(inbox: Inbox, serve: Arc<dyn ForwardHandler>) -> Self {
+    pub fn new(inbox: SnapshotInbox, serve: Arc<dyn ForwardHandler>) -> Self {
         let forwarded = Arc::new(Semaphore::new(FORWARDED_MAX));
         Self { replicas: Arc::default(), serve, forwarded, inbox }
     }
@@ -103,8 +103,8 @@ impl Groups {
     }
 }
 
-impl SessionFactory for Groups {
-    fn open(&self, hello: &Hello, outbox: Outbox) -> Box<dyn Session> {
+impl SessionFactory for GroupRegistry {
+    fn open(&self, hello: &Hello, outbox: ResponseQueue) -> Box<dyn Session> {
         Box::new(PeerSession {
             groups: self.clone(),
             peer: hello.from,
@@ -118,52 +118,52 @@ impl SessionFactory for Groups {
 
 /// The destination for responses to a request.
 #[derive(Clone)]
-struct Reply {
-    outbox: Outbox,
+struct ReplyTarget {
+    outbox: ResponseQueue,
     group: u32,
     id: u64,
 }
 
-impl Reply {
-    async fn send(&self, frame_kind: Kind, body: FrameBody) -> bool {
+impl ReplyTarget {
+    async fn send(&self, frame_kind: FrameKind, body: FrameBody) -> bool {
         self.outbox.send(Frame { kind: frame_kind, group: self.group, id: self.id, body }).await
     }
-    async fn fail(&self, reason: &str) {
-        self.outbox.fail(self.group, self.id, reason).await;
+    async fn send_failure(&self, reason: &str) {
+        self.outbox.send_failure(self.group, self.id, reason).await;
     }
 }
 
 /// The state of one peer connection.
 struct PeerSession {
-    groups: Groups,
+    groups: GroupRegistry,
     peer: NodeId,
     /// Whether the peer announces a commit only once the entries are on its own disk.
     commits_are_durable: bool,
-    outbox: Outbox,
-    streams: HashMap<u64, mpsc::Sender<AppendEntriesRequest<Types>>>,
-    state_snapshots: HashMap<u64, mpsc::Sender<(Kind, Bytes)>>,
+    outbox: ResponseQueue,
+    streams: HashMap<u64, mpsc::Sender<AppendEntriesRequest<RaftTypes>>>,
+    state_snapshots: HashMap<u64, mpsc::Sender<(FrameKind, Bytes)>>,
 }
 
 impl Session for PeerSession {
     fn receive<'a>(&'a mut self, frame: Frame) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
         Box::pin(async move {
-            let reply = Reply { outbox: self.outbox.clone(), group: frame.group, id: frame.id };
+            let reply = ReplyTarget { outbox: self.outbox.clone(), group: frame.group, id: frame.id };
             if let Err(error) = self.handle_frame(frame, reply.clone()).await {
-                reply.fail(&error.to_string()).await;
+                reply.send_failure(&error.to_string()).await;
             }
         })
     }
 }
 
 impl PeerSession {
-    async fn handle_frame(&mut self, frame: Frame, reply: Reply) -> io::Result<()> {
+    async fn handle_frame(&mut self, frame: Frame, reply: ReplyTarget) -> io::Result<()> {
         let (frame_kind, group, message) = (frame.kind, frame.group, frame.body.into_bytes());
         match frame_kind {
-            Kind::END => {
+            FrameKind::END => {
                 self.streams.remove(&reply.id);
                 self.state_snapshots.remove(&reply.id);
             }
-            kind::FORWARD => self.forward(GroupId(group), message, reply),
+            kind::FORWARD => self.serve_forwarded_request(GroupId(group), message, reply),
             kind::IDLE_HEARTBEAT => {
                 let out_of_sync = self.groups.out_of_sync_groups(self.peer, message)?;
                 reply.send(frame_kind, codec::group_ids(&out_of_sync)).await;
@@ -184,7 +184,7 @@ impl PeerSession {
                 tokio::spawn(async move {
                     match replica.handle_request(frame_kind, message, commits_are_durable).await {
                         Ok(body) => drop(reply.send(frame_kind, body).await),
-                        Err(error) => reply.fail(&error.to_string()).await,
+                        Err(error) => reply.send_failure(&error.to_string()).await,
                     }
                 });
             }
@@ -203,7 +203,7 @@ impl PeerSession {
         Ok(replica)
     }
 
-    async fn append(&mut self, replica: Replica, message: Bytes, reply: Reply) -> io::Result<()> {
+    async fn append(&mut self, replica: Replica, message: Bytes, reply: ReplyTarget) -> io::Result<()> {
         let request = codec::read_append_request(message)?;
         replica.check_leader_log(&request, self.commits_are_durable)?;
         let id = reply.id;
@@ -223,7 +223,12 @@ impl PeerSession {
         Ok(())
     }
 
-    fn begin_state_snapshot(&mut self, replica: Replica, header: Bytes, reply: Reply) -> io::Result<()> {
+    fn begin_state_snapshot(
+        &mut self,
+        replica: Replica,
+        header: Bytes,
+        reply: ReplyTarget,
+    ) -> io::Result<()> {
         self.state_snapshots.retain(|_, frames| !frames.is_closed());
         if self.state_snapshots.len() >= OPEN_CALLS_MAX {
             return Err(io::Error::other("too many concurrent snapshot transfers"));
@@ -235,22 +240,22 @@ impl PeerSession {
             let result =
                 SnapshotReceiver { replica, inbox, reply: reply.clone(), frames: queue }.run(header).await;
             if let Err(error) = result {
-                reply.fail(&error.to_string()).await;
+                reply.send_failure(&error.to_string()).await;
             }
         });
         Ok(())
     }
 
-    fn forward(&self, group: GroupId, message: Bytes, reply: Reply) {
+    fn serve_forwarded_request(&self, group: GroupId, message: Bytes, reply: ReplyTarget) {
         let Ok(permit) = self.groups.forwarded.clone().try_acquire_owned() else {
-            tokio::spawn(async move { reply.fail(fen_net::OVERLOADED_REASON).await });
+            tokio::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
             return;
         };
         let serving = self.groups.serve.serve(group, message);
         tokio::spawn(async move {
             match serving.await {
                 Ok(response) => drop(reply.send(kind::FORWARD, FrameBody::from(response)).await),
-                Err(reason) => reply.fail(&reason).await,
+                Err(reason) => reply.send_failure(&reason).await,
             }
             drop(permit);
         });
@@ -260,9 +265,9 @@ impl PeerSession {
 /// An incoming snapshot transfer: receives the part list, then the missing parts, and installs the snapshot.
 struct SnapshotReceiver {
     replica: Replica,
-    inbox: Inbox,
-    reply: Reply,
-    frames: mpsc::Receiver<(Kind, Bytes)>,
+    inbox: SnapshotInbox,
+    reply: ReplyTarget,
+    frames: mpsc::Receiver<(FrameKind, Bytes)>,
 }
 
 impl SnapshotReceiver {
@@ -275,17 +280,19 @@ impl SnapshotReceiver {
         while (parts.len() as u64) < count {
             match self.frames.recv().await {
                 Some((kind::STATE_SNAPSHOT_PARTS, message)) => parts.extend(codec::read_parts(message)?),
-                Some(_other) => return Err(codec::malformed("snapshot part list is incomplete")),
+                Some(_other) => {
+                    return Err(codec::malformed_message_error("snapshot part list is incomplete"));
+                }
                 None => return Ok(()),
             }
             if parts.len() > network::STATE_SNAPSHOT_PARTS_MAX {
-                return Err(codec::malformed("snapshot has too many parts"));
+                return Err(codec::malformed_message_error("snapshot has too many parts"));
             }
         }
         let (group, inbox) = (GroupId(self.reply.group), self.inbox.clone());
         let local_snapshot = self.replica.state_snapshot().await?;
-        let mut incoming = self.with_keepalive(inbox.begin(group, parts, local_snapshot)).await?;
-        self.reply.send(kind::STATE_SNAPSHOT_MISSING, codec::bits(incoming.missing_parts())).await;
+        let mut incoming = self.with_keepalive(inbox.begin_receiving(group, parts, local_snapshot)).await?;
+        self.reply.send(kind::STATE_SNAPSHOT_MISSING, codec::encode_bitmap(incoming.missing_parts())).await;
         loop {
             match self.frames.recv().await {
                 Some((kind::STATE_SNAPSHOT_CHUNK, message)) => {
@@ -295,14 +302,18 @@ impl SnapshotReceiver {
                     incoming = inbox.executor().run_blocking(put).await.flatten()?;
                 }
                 Some((kind::STATE_SNAPSHOT_END, _)) => break,
-                Some(_other) => return Err(codec::malformed("unexpected frame during a snapshot transfer")),
+                Some(_other) => {
+                    return Err(codec::malformed_message_error("unexpected frame during a snapshot transfer"));
+                }
                 // The transfer was aborted; the parts received so far are retained.
                 None => return Ok(()),
             }
         }
-        let snapshot =
-            Snapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: incoming.finish()? };
-        let vote = self.with_keepalive(self.replica.install(vote, snapshot)).await?;
+        let snapshot = RaftSnapshot {
+            meta: SnapshotMeta { last_log_id, last_membership },
+            snapshot: incoming.finish()?,
+        };
+        let vote = self.with_keepalive(self.replica.install_snapshot(vote, snapshot)).await?;
         inbox.clear(group).await?;
         self.reply
             .send(kind::STATE_SNAPSHOT_END, FrameBody::from(BytesWriter::default().vote(&vote).finish()))
@@ -326,7 +337,7 @@ impl SnapshotReceiver {
 
 /// Handlers for requests from peers.
 impl Replica {
-    async fn append(&self, requests: mpsc::Receiver<AppendEntriesRequest<Types>>, reply: Reply) {
+    async fn append(&self, requests: mpsc::Receiver<AppendEntriesRequest<RaftTypes>>, reply: ReplyTarget) {
         let input = stream::unfold(requests, |mut requests| async move {
             let request = requests.recv().await?;
             Some((request, requests))
@@ -340,13 +351,13 @@ impl Replica {
                         return;
                     }
                 }
-                Err(fatal) => return reply.fail(&fatal.to_string()).await,
+                Err(fatal) => return reply.send_failure(&fatal.to_string()).await,
             }
         }
     }
 
     /// Records contact with a leader, unless this replica has seen a higher vote.
-    fn record_leader_contact(&self, result: &StreamAppendResult<Types>) {
+    fn record_leader_contact(&self, result: &StreamAppendResult<RaftTypes>) {
         if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
             self.leader_contact.record_leader();
         }
@@ -355,24 +366,28 @@ impl Replica {
     /// Returns whether this replica is in sync with the leader of an idle group, and if so records the
     /// heartbeat.
     fn is_in_sync(&self, leader: NodeId, idle: &IdleGroup) -> bool {
-        let is_in_sync = !*self.stalled.borrow() && self.log.tail().state().is_in_sync(leader.0, idle);
+        let is_in_sync = !*self.stalled.borrow() && self.log.tail().lock_state().is_in_sync(leader.0, idle);
         is_in_sync && self.is_running() && self.leader_contact.record_idle_leader()
     }
 
     /// Returns the rejection that the Raft library would send if it knew how recently an idle group's leader
     /// sent a heartbeat or received a response.
-    fn vote_rejection(&self, request: &VoteRequest<Types>) -> Option<VoteResponse<Types>> {
+    fn vote_rejection(&self, request: &VoteRequest<RaftTypes>) -> Option<VoteResponse<RaftTypes>> {
         let has_leader = self.leader_contact.withholds_vote() || !self.activity.is_awake();
         if !has_leader || request.leadership_transfer {
             return None;
         }
         let tail = self.log.tail();
-        Some(VoteResponse::new(tail.vote()?, tail.bounds().1.map(LogPosition::log_id), false))
+        Some(VoteResponse::new(
+            tail.vote()?,
+            tail.purged_and_last_positions().1.map(LogPosition::log_id),
+            false,
+        ))
     }
 
     async fn handle_request(
         &self,
-        frame_kind: Kind,
+        frame_kind: FrameKind,
         message: Bytes,
         commits_are_durable: bool,
     ) -> io::Result<FrameBody> {
@@ -380,7 +395,7 @@ impl Replica {
             kind::HEARTBEAT => {
                 let request = codec::read_append_request(message)?;
                 if !request.entries.is_empty() {
-                    return Err(codec::malformed("heartbeat contains entries"));
+                    return Err(codec::malformed_message_error("heartbeat contains entries"));
                 }
                 self.check_leader_log(&request, commits_are_durable)?;
                 // Peers keep sending briefly while a node shuts down; the Raft library would treat that as an
@@ -410,7 +425,7 @@ impl Replica {
                 };
                 Ok(codec::vote_response(&response))
             }
-            kind::TRANSFER => {
+            kind::TRANSFER_LEADER => {
                 let request = codec::read_transfer_request(message)?;
                 // The leader accepts no more writes, so giving up would leave the group to an election. The
                 // library waits for the remaining entries only for one minimum election timeout.
@@ -432,10 +447,10 @@ impl Replica {
                 let (vote, starts) = (reader.vote()?, TermStarts::read(&mut reader)?);
                 reader.expect_end()?;
                 self.verify_leader_log(&vote, None, starts.positions())?;
-                self.log.tail().state().purged_terms.extend(starts.positions());
+                self.log.tail().lock_state().purged_terms.extend(starts.positions());
                 Ok(FrameBody::EMPTY)
             }
-            _unknown => Err(codec::malformed("unknown request kind")),
+            _unknown => Err(codec::malformed_message_error("unknown request kind")),
         }
     }
 
@@ -443,30 +458,34 @@ impl Replica {
     /// match and does not compare them.
     fn check_leader_log(
         &self,
-        request: &AppendEntriesRequest<Types>,
+        request: &AppendEntriesRequest<RaftTypes>,
         commits_are_durable: bool,
     ) -> io::Result<()> {
         let log = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
-        self.verify_leader_log(&request.vote, request.leader_commit, log.map(LogPosition::of))?;
+        self.verify_leader_log(&request.vote, request.leader_commit, log.map(LogPosition::from_log_id))?;
         if let Some(committed) = request.leader_commit.filter(|_| commits_are_durable) {
             self.log
                 .tail()
-                .state()
+                .lock_state()
                 .peers
-                .record_leader_commit(request.vote.leader_id.voted_for, LogPosition::of(committed));
+                .record_leader_commit(request.vote.leader_id.voted_for, LogPosition::from_log_id(committed));
         }
         Ok(())
     }
 
-    async fn install(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
+    async fn install_snapshot(&self, vote: Vote, snapshot: RaftSnapshot) -> io::Result<Vote> {
         let last = snapshot.meta.last_log_id;
-        self.verify_leader_log(&vote, last, last.map(LogPosition::of))?;
+        self.verify_leader_log(&vote, last, last.map(LogPosition::from_log_id))?;
         let response = self.raft.install_full_snapshot(vote, snapshot).await;
         Ok(response.map_err(io::Error::other)?.vote)
     }
 
     /// Returns the latest snapshot that this replica created or installed.
     async fn state_snapshot(&self) -> io::Result<Option<Arc<dyn StateSnapshotContent>>> {
-        Ok(self.machine_handle.call(Job::StateSnapshot).await?.map(|state_snapshot| state_snapshot.content))
+        Ok(self
+            .machine_handle
+            .call(MachineJob::StateSnapshot)
+            .await?
+            .map(|state_snapshot| state_snapshot.content))
     }
 }

@@ -17,7 +17,7 @@ impl ReplayBacklog {
         Self { bytes_max, ..Self::default() }
     }
 
-    pub(crate) fn add(&self, bytes: u64) {
+    pub(crate) fn add_bytes(&self, bytes: u64) {
         let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
         if before < self.bytes_max && before.saturating_add(bytes) >= self.bytes_max {
             self.limit_reached.notify_one();

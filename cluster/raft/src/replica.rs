@@ -3,23 +3,23 @@
 //! Its futures are boxed, so that the large replication code is compiled here once rather than in every crate
 //! that defines a state machine.
 
-use crate::adapter::Adapter;
+use crate::adapter::StateMachineAdapter;
 use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatClock};
 use crate::context::GroupContext;
-use crate::idle::Activity;
-use crate::inbox::Inbox;
+use crate::idle::HeartbeatActivity;
+use crate::inbox::SnapshotInbox;
 use crate::lease::LeaderContact;
 use crate::log::{GroupLog, leader_missing_entries_message};
 #[cfg(feature = "planted")]
-use crate::mutations::{self, Bug};
-use crate::network::Network;
+use crate::mutations::{self, InjectableBug};
+use crate::network::PeerClientFactory;
 use crate::replay::ReplayBacklog;
 use crate::state_machine::{MachineHandle, ReadQuery, StateMachine};
 use crate::status::{GroupError, GroupStatus};
 use crate::types::{
     CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer,
-    Types, Vote,
+    RaftTypes, Vote,
 };
 use fen_net::NodeId;
 use futures_util::future::BoxFuture;
@@ -41,14 +41,14 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct Replica {
     pub(crate) id: GroupId,
-    pub(crate) raft: Raft<Types, Adapter>,
+    pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
     pub(crate) machine_handle: MachineHandle,
     /// Whether the replica is stalled by a full disk.
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) log: GroupLog,
     pub(crate) leader_contact: LeaderContact,
     /// The source of heartbeats while this replica is the leader.
-    pub(crate) activity: Activity,
+    pub(crate) activity: HeartbeatActivity,
     /// The reason why this replica halted itself.
     halted: Arc<OnceLock<String>>,
 }
@@ -67,10 +67,12 @@ impl Replica {
             let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", id.0));
             let is_deferrable = machine.deferrable_entries();
             let (adapter, machine_handle) =
-                Adapter::start(executor, &name, machine, replay.clone()).map_err(stopped)?;
-            let log = context.log_writer.group(id);
-            let (links, executor, activity) = (context.links.clone(), executor.clone(), Activity::default());
-            let network = Network {
+                StateMachineAdapter::start(executor, &name, machine, replay.clone())
+                    .map_err(group_stopped_error)?;
+            let log = context.log_writer.group_log(id);
+            let (links, executor, activity) =
+                (context.links.clone(), executor.clone(), HeartbeatActivity::default());
+            let network = PeerClientFactory {
                 group: id,
                 links: links.clone(),
                 executor,
@@ -78,10 +80,11 @@ impl Replica {
                 activity: activity.clone(),
                 is_deferrable,
             };
-            let config = Arc::new(config(context)?);
+            let config = Arc::new(build_raft_config(context)?);
             let stalled = log.stalled();
-            let raft =
-                Raft::new(context.node.0, config, network, log.clone(), adapter).await.map_err(stopped)?;
+            let raft = Raft::new(context.node.0, config, network, log.clone(), adapter)
+                .await
+                .map_err(group_stopped_error)?;
             let lease = Duration::from_millis(context.timing.election_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
             let clock = HeartbeatClock {
@@ -115,14 +118,14 @@ impl Replica {
             match self.raft.initialize(nodes).await {
                 Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
                 Err(RaftError::APIError(error)) => Err(GroupError::Rejected(error.to_string())),
-                Err(RaftError::Fatal(error)) => Err(stopped(error)),
+                Err(RaftError::Fatal(error)) => Err(group_stopped_error(error)),
             }
         })
     }
 
     /// Waits for a recent quorum acknowledgement. The Raft library on a leader accepts no writes without one,
     /// and an idle group has none.
-    async fn wake(&self) {
+    async fn wake_and_await_quorum(&self) {
         if self.activity.is_awake() {
             return;
         }
@@ -147,15 +150,15 @@ impl Replica {
                 let reason = format!("entry batch of {} bytes is too large", entry_batch.body.len());
                 return Err(GroupError::Rejected(reason));
             }
-            self.wake().await;
+            self.wake_and_await_quorum().await;
             Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data)
         })
     }
 
-    pub(crate) fn read(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
+    pub(crate) fn read_linearizable(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
         Box::pin(async move {
             #[cfg(feature = "planted")]
-            if mutations::is_injected(Bug::StaleRead) && self.status().is_leader {
+            if mutations::is_injected(InjectableBug::StaleRead) && self.status().is_leader {
                 return self.read_local(query).await;
             }
             self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
@@ -164,7 +167,7 @@ impl Replica {
     }
 
     pub(crate) fn read_local(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
-        Box::pin(async move { self.machine_handle.read(query).await.map_err(stopped) })
+        Box::pin(async move { self.machine_handle.read(query).await.map_err(group_stopped_error) })
     }
 
     pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
@@ -177,7 +180,7 @@ impl Replica {
 
     pub(crate) fn add_learner(&self, node: NodeId, peer: Peer, blocking: bool) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
-            self.wake().await;
+            self.wake_and_await_quorum().await;
             self.raft.add_learner(node.0, peer, blocking).await.map(|_| ()).map_err(write_error)
         })
     }
@@ -189,7 +192,7 @@ impl Replica {
         retain: bool,
     ) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
-            self.wake().await;
+            self.wake_and_await_quorum().await;
             self.raft.change_membership(change_membership, retain).await.map(|_| ()).map_err(write_error)
         })
     }
@@ -202,8 +205,8 @@ impl Replica {
             if status.is_leader && status.leader == Some(to) {
                 return Ok(());
             }
-            self.wake().await;
-            self.raft.trigger().transfer_leader(to.0).await.map_err(stopped)
+            self.wake_and_await_quorum().await;
+            self.raft.trigger().transfer_leader(to.0).await.map_err(group_stopped_error)
         })
     }
 
@@ -211,16 +214,16 @@ impl Replica {
         self.raft.runtime_config().elect(enabled);
     }
 
-    pub(crate) fn committed(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
+    pub(crate) fn read_committed_entries(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
         Box::pin(async move {
-            let end = self.log.committed().map_or(0, |position| position.index + 1);
+            let end = self.log.last_committed().map_or(0, |position| position.index + 1);
             let entries = self.log.read(from, end).await?;
-            Ok(entries.iter().map(CommittedEntry::of).collect())
+            Ok(entries.iter().map(CommittedEntry::from_raft_entry).collect())
         })
     }
 
     pub(crate) fn trigger_snapshot(&self) -> ReplicaFuture<'_, ()> {
-        Box::pin(async move { self.raft.trigger().snapshot().await.map_err(stopped) })
+        Box::pin(async move { self.raft.trigger().snapshot().await.map_err(group_stopped_error) })
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -228,11 +231,11 @@ impl Replica {
     }
 
     pub(crate) fn status(&self) -> GroupStatus {
-        let status = status(&self.raft.metrics().borrow_watched());
+        let status = status_from_metrics(&self.raft.metrics().borrow_watched());
         GroupStatus { stopped: self.halted.get().cloned().or(status.stopped), ..status }
     }
 
-    pub(crate) fn wait_for<'a>(
+    pub(crate) fn wait_for_status<'a>(
         &'a self,
         timeout: Duration,
         predicate: &'a mut (dyn FnMut(&GroupStatus) -> bool + Send),
@@ -240,11 +243,11 @@ impl Replica {
         let mut metrics = self.raft.metrics();
         let waiting = async move {
             loop {
-                let current = status(&metrics.borrow_and_update());
+                let current = status_from_metrics(&metrics.borrow_and_update());
                 if predicate(&current) {
                     return Ok(current);
                 }
-                metrics.changed().await.map_err(stopped)?;
+                metrics.changed().await.map_err(group_stopped_error)?;
             }
         };
         let timeout_error = GroupError::Rejected(format!(
@@ -266,10 +269,13 @@ impl Replica {
             return Err(io::Error::other(reason.clone()));
         }
         let tail = self.log.tail();
-        let missing =
-            tail.state().first_missing_on_leader(vote.leader_id, leader_commit.map(LogPosition::of), log);
+        let missing = tail.lock_state().first_missing_on_leader(
+            vote.leader_id,
+            leader_commit.map(LogPosition::from_log_id),
+            log,
+        );
         let Some(missing) = missing else { return Ok(()) };
-        let committed = tail.committed().map_or(0, |position| position.index);
+        let committed = tail.last_committed().map_or(0, |position| position.index);
         let reason = leader_missing_entries_message(committed, missing.index);
         if self.halted.set(reason.clone()).is_ok() {
             tracing::error!(group = self.id.0, %reason, "replica halted");
@@ -289,7 +295,7 @@ impl Replica {
 
 /// Triggers a snapshot whenever the log since the last one has grown long. Runs on every replica until the
 /// group stops.
-async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBacklog>, inbox: Inbox) {
+async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBacklog>, inbox: SnapshotInbox) {
     let mut server = raft.server_metrics();
     loop {
         tokio::select! {
@@ -316,7 +322,7 @@ async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBack
     }
 }
 
-fn config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
+fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
     let timing = context.timing;
     let config = Config {
         cluster_name: "fen".to_owned(),
@@ -347,12 +353,14 @@ fn config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         ..Config::default()
     };
     #[cfg(feature = "planted")]
-    let config =
-        Config { enable_leader_restore: Some(mutations::is_injected(Bug::LeaderRestored)), ..config };
+    let config = Config {
+        enable_leader_restore: Some(mutations::is_injected(InjectableBug::LeaderRestored)),
+        ..config
+    };
     config.validate().map_err(|error| GroupError::Rejected(error.to_string()))
 }
 
-fn status(metrics: &RaftMetrics<Types>) -> GroupStatus {
+fn status_from_metrics(metrics: &RaftMetrics<RaftTypes>) -> GroupStatus {
     let last = metrics.last_log_index;
     // The library includes the leader among its replication targets.
     let own_id = metrics.id;
@@ -369,8 +377,8 @@ fn status(metrics: &RaftMetrics<Types>) -> GroupStatus {
         term: metrics.current_term,
         is_leader: metrics.state == ServerState::Leader,
         last_index: last,
-        applied: metrics.last_applied.map(LogPosition::of),
-        purged: metrics.purged.map(LogPosition::of),
+        applied: metrics.last_applied.map(LogPosition::from_log_id),
+        purged: metrics.purged.map(LogPosition::from_log_id),
         voters: membership.voter_ids().map(NodeId).collect(),
         learners: membership.learner_ids().map(NodeId).collect(),
         lag: lag.collect(),
@@ -378,16 +386,16 @@ fn status(metrics: &RaftMetrics<Types>) -> GroupStatus {
     }
 }
 
-fn stopped(error: impl std::fmt::Display) -> GroupError {
+fn group_stopped_error(error: impl std::fmt::Display) -> GroupError {
     GroupError::Stopped(error.to_string())
 }
 
-fn not_leader(forward: ForwardToLeader<Types>) -> GroupError {
+fn not_leader(forward: ForwardToLeader<RaftTypes>) -> GroupError {
     let leader = forward.leader_id.map(NodeId).zip(forward.leader_node);
     GroupError::NotLeader { leader }
 }
 
-fn write_error(error: RaftError<Types, ClientWriteError<Types>>) -> GroupError {
+fn write_error(error: RaftError<RaftTypes, ClientWriteError<RaftTypes>>) -> GroupError {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => not_leader(forward),
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => GroupError::LeadershipLost,
@@ -397,22 +405,22 @@ fn write_error(error: RaftError<Types, ClientWriteError<Types>>) -> GroupError {
         RaftError::APIError(ClientWriteError::PreconditionFailed(error)) => {
             GroupError::Rejected(error.to_string())
         }
-        RaftError::Fatal(error) => stopped(error),
+        RaftError::Fatal(error) => group_stopped_error(error),
     }
 }
 
-fn read_error(error: RaftError<Types, LinearizableReadError<Types>>) -> GroupError {
+fn read_error(error: RaftError<RaftTypes, LinearizableReadError<RaftTypes>>) -> GroupError {
     match error {
         RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => not_leader(forward),
         RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
             GroupError::NoQuorum(error.to_string())
         }
-        RaftError::Fatal(error) => stopped(error),
+        RaftError::Fatal(error) => group_stopped_error(error),
     }
 }
 
 impl From<io::Error> for GroupError {
     fn from(error: io::Error) -> Self {
-        stopped(error)
+        group_stopped_error(error)
     }
 }

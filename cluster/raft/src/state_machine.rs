@@ -9,8 +9,8 @@ use crate::commit_notices::IsDeferrable;
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
 use crate::types::{
-    EntryBatch, LogPosition, MachineResponse, Members, Membership, Peer, SnapshotPart, StoredMembership,
-    Types,
+    EntryBatch, LogPosition, MachineResponse, Members, Membership, Peer, RaftTypes, SnapshotPart,
+    StoredMembership,
 };
 use bytes::Bytes;
 use openraft::storage::ApplyResponder;
@@ -29,7 +29,7 @@ const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// Whether the response has a recipient. It has none on followers or during log replay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Recipient {
+pub enum ResponseRecipient {
     /// A client is waiting on this node.
     Client,
     /// The response would be discarded.
@@ -75,7 +75,7 @@ pub trait StateSnapshotContent: Send + Sync + 'static {
 
 impl StateSnapshotContent for Bytes {
     fn parts(&self) -> io::Result<Vec<SnapshotPart>> {
-        Ok(vec![SnapshotPart::of(self)])
+        Ok(vec![SnapshotPart::from_content(self)])
     }
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         let start = usize::try_from(offset).map_err(io::Error::other)?;
@@ -95,7 +95,7 @@ pub struct StateSnapshot {
 }
 
 /// The progress of a checkpoint.
-pub enum Checkpoint {
+pub enum CheckpointProgress {
     /// The checkpoint is complete and durable.
     Complete(StateSnapshot),
     /// The next step is ready to run.
@@ -115,7 +115,7 @@ pub trait StateMachine: Any + Send {
         &mut self,
         position: LogPosition,
         entry_batch: &EntryBatch,
-        recipient: Recipient,
+        recipient: ResponseRecipient,
     ) -> io::Result<MachineResponse>;
     /// Returns the work that entries caused beyond their length since the last call, in equivalent bytes of
     /// ordinary entries. A restart would repeat that work.
@@ -135,9 +135,9 @@ pub trait StateMachine: Any + Send {
     /// Makes the current state durable together with its metadata, and returns it for followers that need it.
     /// The log up to that position may then be purged. Slow work is only started here and
     /// [continued](Self::step_checkpoint) later. No other checkpoint starts before this one completes.
-    fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<Checkpoint>;
+    fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress>;
     /// Runs one short step of the checkpoint in progress. Called between jobs.
-    fn step_checkpoint(&mut self) -> io::Result<Checkpoint> {
+    fn step_checkpoint(&mut self) -> io::Result<CheckpointProgress> {
         Err(io::Error::other("no checkpoint is in progress"))
     }
     /// Returns the last durable snapshot, if there is one.
@@ -165,12 +165,12 @@ impl ReadQuery {
 }
 
 /// A job for the state machine's worker.
-pub(crate) enum Job {
+pub(crate) enum MachineJob {
     /// Applies one entry, in log order.
     Apply {
         position: LogPosition,
         entry_batch: EntryBatch,
-        responder: Option<ApplyResponder<Types>>,
+        responder: Option<ApplyResponder<RaftTypes>>,
     },
     /// Completes once all earlier jobs are done, or returns the first error.
     Barrier(oneshot::Sender<io::Result<()>>),
@@ -183,9 +183,9 @@ pub(crate) enum Job {
 /// A handle to the state machine's worker. It erases the machine's type, so the replication layer is compiled
 /// once for all state machines.
 #[derive(Clone)]
-pub(crate) struct MachineHandle(mpsc::Sender<Job>);
+pub(crate) struct MachineHandle(mpsc::Sender<MachineJob>);
 
-fn stopped() -> io::Error {
+fn worker_stopped_error() -> io::Error {
     io::Error::other("the state machine worker has stopped")
 }
 
@@ -198,30 +198,30 @@ impl MachineHandle {
         replay: Arc<ReplayBacklog>,
     ) -> io::Result<Self> {
         let (jobs, queue) = mpsc::channel(JOBS_MAX);
-        let worker = Worker { machine, replay, error: None, pending_checkpoint: None };
+        let worker = MachineWorker { machine, replay, error: None, pending_checkpoint: None };
         executor.spawn_worker(name, run_worker(executor.clone(), worker, queue))?;
         Ok(Self(jobs))
     }
 
-    pub(crate) async fn send(&self, job: Job) -> io::Result<()> {
-        self.0.send(job).await.map_err(|_| stopped())
+    pub(crate) async fn send(&self, job: MachineJob) -> io::Result<()> {
+        self.0.send(job).await.map_err(|_| worker_stopped_error())
     }
 
     /// Sends a job and waits for its result.
     pub(crate) async fn call<T>(
         &self,
-        job: impl FnOnce(oneshot::Sender<io::Result<T>>) -> Job,
+        job: impl FnOnce(oneshot::Sender<io::Result<T>>) -> MachineJob,
     ) -> io::Result<T> {
         let (sender, receiver) = oneshot::channel();
         self.send(job(sender)).await?;
-        receiver.await.map_err(|_| stopped())?
+        receiver.await.map_err(|_| worker_stopped_error())?
     }
 
     /// Reads the state machine after all previously queued jobs.
     pub(crate) async fn read(&self, query: ReadQuery) -> io::Result<AnyResult> {
         let (sender, receiver) = oneshot::channel();
-        self.send(Job::Read(query, sender)).await?;
-        receiver.await.map_err(|_| stopped())
+        self.send(MachineJob::Read(query, sender)).await?;
+        receiver.await.map_err(|_| worker_stopped_error())
     }
 }
 
@@ -232,7 +232,7 @@ fn record_error<T>(fault: &mut Option<String>, result: &io::Result<T>) {
     }
 }
 
-async fn run_worker(executor: Executor, mut worker: Worker, mut queue: mpsc::Receiver<Job>) {
+async fn run_worker(executor: Executor, mut worker: MachineWorker, mut queue: mpsc::Receiver<MachineJob>) {
     loop {
         let job = if worker.pending_checkpoint.is_some() {
             match queue.try_recv() {
@@ -249,7 +249,7 @@ async fn run_worker(executor: Executor, mut worker: Worker, mut queue: mpsc::Rec
         let is_idle = job.is_none();
         if let Some(job) = job {
             executor.simulate_delay("machine").await;
-            worker.handle(job);
+            worker.handle_job(job);
         }
         if worker.step_checkpoint() == StepOutcome::Waiting && is_idle {
             executor.sleep(CHECKPOINT_POLL_INTERVAL).await;
@@ -258,7 +258,7 @@ async fn run_worker(executor: Executor, mut worker: Worker, mut queue: mpsc::Rec
 }
 
 /// The state owned by the worker.
-struct Worker {
+struct MachineWorker {
     machine: Box<dyn StateMachine>,
     replay: Arc<ReplayBacklog>,
     /// The first error. After it the state no longer matches the log, so nothing more is applied or
@@ -274,40 +274,43 @@ enum StepOutcome {
     Waiting,
 }
 
-impl Worker {
-    fn health(&self) -> io::Result<()> {
+impl MachineWorker {
+    fn check_health(&self) -> io::Result<()> {
         match &self.error {
             None => Ok(()),
             Some(reason) => Err(io::Error::other(reason.clone())),
         }
     }
 
-    fn handle(&mut self, job: Job) {
+    fn handle_job(&mut self, job: MachineJob) {
         match job {
-            Job::Apply { position, entry_batch, responder } => self.apply(position, &entry_batch, responder),
-            Job::Barrier(done) => drop(done.send(self.health())),
-            Job::Checkpoint(meta, done) => {
+            MachineJob::Apply { position, entry_batch, responder } => {
+                self.apply(position, &entry_batch, responder)
+            }
+            MachineJob::Barrier(done) => drop(done.send(self.check_health())),
+            MachineJob::Checkpoint(meta, done) => {
                 if self.pending_checkpoint.is_some() {
                     return drop(done.send(Err(io::Error::other("a checkpoint is already in progress"))));
                 }
-                let progress = self.health().and_then(|()| self.machine.checkpoint(meta));
+                let progress = self.check_health().and_then(|()| self.machine.checkpoint(meta));
                 self.pending_checkpoint = Some(done);
                 self.handle_progress(progress);
             }
-            Job::StateSnapshot(done) => drop(done.send(self.machine.state_snapshot())),
-            Job::Install(state_snapshot, done) => {
-                let installed = self.health().and_then(|()| self.machine.install(state_snapshot.clone()));
+            MachineJob::StateSnapshot(done) => drop(done.send(self.machine.state_snapshot())),
+            MachineJob::Install(state_snapshot, done) => {
+                let installed =
+                    self.check_health().and_then(|()| self.machine.install(state_snapshot.clone()));
                 record_error(&mut self.error, &installed);
                 // The checkpoint in progress belongs to the state that was just replaced.
                 if let Some(waiter) = self.pending_checkpoint.take() {
-                    drop(waiter.send(self.health().map(|()| state_snapshot)));
+                    drop(waiter.send(self.check_health().map(|()| state_snapshot)));
                 }
                 drop(done.send(installed));
             }
             // A read of an inconsistent state machine is dropped, so the caller sees that the worker has
             // stopped.
-            Job::Read(..) if !self.machine.is_consistent() => {}
-            Job::Read(query, done) => drop(done.send((query.0)(&mut *self.machine))),
+            MachineJob::Read(..) if !self.machine.is_consistent() => {}
+            MachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.machine))),
         }
     }
 
@@ -315,18 +318,19 @@ impl Worker {
         &mut self,
         position: LogPosition,
         entry_batch: &EntryBatch,
-        responder: Option<ApplyResponder<Types>>,
+        responder: Option<ApplyResponder<RaftTypes>>,
     ) {
         if self.error.is_some() {
             return;
         }
-        let recipient = if responder.is_some() { Recipient::Client } else { Recipient::Discard };
+        let recipient =
+            if responder.is_some() { ResponseRecipient::Client } else { ResponseRecipient::Discard };
         let started = Instant::now();
         let applied = self.machine.apply(position, entry_batch, recipient);
         metrics::histogram!("fen_apply_seconds").record(started.elapsed().as_secs_f64());
         match applied {
             Ok(reply) => {
-                self.replay.add(self.machine.take_replay_cost_bytes());
+                self.replay.add_bytes(self.machine.take_replay_cost_bytes());
                 if let Some(responder) = responder {
                     responder.send(reply);
                 }
@@ -341,7 +345,7 @@ impl Worker {
             return StepOutcome::Done;
         }
         let progress = self.machine.step_checkpoint();
-        let outcome = if matches!(progress, Ok(Checkpoint::Waiting)) {
+        let outcome = if matches!(progress, Ok(CheckpointProgress::Waiting)) {
             StepOutcome::Waiting
         } else {
             StepOutcome::Done
@@ -350,10 +354,10 @@ impl Worker {
         outcome
     }
 
-    fn handle_progress(&mut self, checkpoint: io::Result<Checkpoint>) {
+    fn handle_progress(&mut self, checkpoint: io::Result<CheckpointProgress>) {
         let state_snapshot = match checkpoint {
-            Ok(Checkpoint::InProgress | Checkpoint::Waiting) => return,
-            Ok(Checkpoint::Complete(state_snapshot)) => Ok(state_snapshot),
+            Ok(CheckpointProgress::InProgress | CheckpointProgress::Waiting) => return,
+            Ok(CheckpointProgress::Complete(state_snapshot)) => Ok(state_snapshot),
             Err(error) => Err(error),
         };
         // A state machine passes each change to only one checkpoint, so after a failure a later checkpoint
@@ -384,16 +388,16 @@ mod tests {
             &mut self,
             _position: LogPosition,
             _entry_batch: &EntryBatch,
-            _recipient: Recipient,
+            _recipient: ResponseRecipient,
         ) -> io::Result<MachineResponse> {
             Ok(MachineResponse::default())
         }
-        fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<Checkpoint> {
+        fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress> {
             self.checkpoints += 1;
             if self.checkpoints == 1 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            Ok(Checkpoint::Complete(StateSnapshot { meta, content: Arc::new(Bytes::new()) }))
+            Ok(CheckpointProgress::Complete(StateSnapshot { meta, content: Arc::new(Bytes::new()) }))
         }
         fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
             Ok(None)
@@ -414,11 +418,11 @@ mod tests {
                 Arc::default(),
             )
             .unwrap();
-            let checkpoint = |done| Job::Checkpoint(SnapshotMark::default(), done);
+            let checkpoint = |done| MachineJob::Checkpoint(SnapshotMark::default(), done);
             let first = handle.call(checkpoint).await.err().unwrap().to_string();
             let second = handle.call(checkpoint).await.err().unwrap().to_string();
             assert_eq!(first, second);
-            assert!(handle.call(Job::Barrier).await.is_err(), "no further entries are applied");
+            assert!(handle.call(MachineJob::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
                 downcast_result::<u64, _>(
                     handle.read(ReadQuery::new(|machine: &mut FailingMachine| machine.checkpoints))

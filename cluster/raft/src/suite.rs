@@ -1,12 +1,14 @@
 //! Runs the Raft library's storage test suite against our log and state machine adapter, on an in-memory
 //! disk.
 
-use crate::adapter::Adapter;
+use crate::adapter::StateMachineAdapter;
 use crate::executor::Executor;
 use crate::log::GroupLog;
 use crate::log_writer::LogWriter;
-use crate::state_machine::{Checkpoint, Recipient, SnapshotMark, StateMachine, StateSnapshot};
-use crate::types::{EntryBatch, GroupId, LogPosition, MachineResponse, Types};
+use crate::state_machine::{
+    CheckpointProgress, ResponseRecipient, SnapshotMark, StateMachine, StateSnapshot,
+};
+use crate::types::{EntryBatch, GroupId, LogPosition, MachineResponse, RaftTypes};
 use bytes::Bytes;
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -28,14 +30,14 @@ impl StateMachine for NullMachine {
         &mut self,
         _position: LogPosition,
         _entry_batch: &EntryBatch,
-        _audience: Recipient,
+        _audience: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
         Ok(MachineResponse::default())
     }
-    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
+    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {
         let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::new()) };
         self.0 = Some(state_snapshot.clone());
-        Ok(Checkpoint::Complete(state_snapshot))
+        Ok(CheckpointProgress::Complete(state_snapshot))
     }
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
         Ok(self.0.clone())
@@ -48,17 +50,21 @@ impl StateMachine for NullMachine {
 
 struct FreshStoreBuilder;
 
-impl StoreBuilder<Types, GroupLog, Adapter, LogWriter> for FreshStoreBuilder {
-    async fn build(&self) -> Result<(LogWriter, GroupLog, Adapter), StorageError<Types>> {
+impl StoreBuilder<RaftTypes, GroupLog, StateMachineAdapter, LogWriter> for FreshStoreBuilder {
+    async fn build(&self) -> Result<(LogWriter, GroupLog, StateMachineAdapter), StorageError<RaftTypes>> {
         // A one-byte cache forces all durable entries to be read back from disk.
         let options = WalOptions { segment_bytes: 2 << 20, staging_bytes: 1 << 20, ..WalOptions::new(1) };
         let log_writer =
             LogWriter::open(&Executor::Threads, Arc::new(MemoryDisk::new()), Path::new("wal"), &options, 1)
                 .unwrap();
-        let log = log_writer.group(GroupId(3));
-        let (adapter, _handle) =
-            Adapter::start(&Executor::Threads, "machine", Box::new(NullMachine::default()), Arc::default())
-                .unwrap();
+        let log = log_writer.group_log(GroupId(3));
+        let (adapter, _handle) = StateMachineAdapter::start(
+            &Executor::Threads,
+            "machine",
+            Box::new(NullMachine::default()),
+            Arc::default(),
+        )
+        .unwrap();
         Ok((log_writer, log, adapter))
     }
 }

@@ -14,7 +14,7 @@ use crate::peer_logs::PeerLogs;
 use crate::term_starts::TermStarts;
 use crate::types::{IdleGroup, LeaderId, LogPosition, RaftEntry, Vote};
 use bytes::Bytes;
-use fen_store::wal::{Position, SegmentNumber};
+use fen_store::wal::{FramePosition, SegmentNumber};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -35,7 +35,7 @@ struct TailEntry {
     body_bytes: usize,
     /// The body, and when it was appended.
     cached: Option<(Bytes, Instant)>,
-    position: Option<Position>,
+    position: Option<FramePosition>,
 }
 
 /// The data needed to reconstruct an entry.
@@ -43,7 +43,7 @@ pub(crate) enum EntryContent {
     /// The entry is still cached.
     Cached { log_position: LogPosition, kind: u16, timestamp: u64, body: Bytes },
     /// The entry must be read from the write-ahead log.
-    OnDisk { log_position: LogPosition, position: Position },
+    OnDisk { log_position: LogPosition, position: FramePosition },
 }
 
 /// The in-memory state of a group's log. See the module documentation.
@@ -79,7 +79,7 @@ const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 impl TailState {
     /// Evicts durable entries, oldest first, while the cache exceeds `bytes_max` or they are old.
-    fn evict(&mut self, bytes_max: usize, now: Instant) {
+    fn evict_cached_entries(&mut self, bytes_max: usize, now: Instant) {
         while let Some(record) = self.records.get_mut(self.first_cached) {
             let is_young = |(_, appended_at): &(Bytes, Instant)| {
                 now.saturating_duration_since(*appended_at) <= CACHE_AGE_MAX
@@ -99,13 +99,17 @@ impl TailState {
     fn next_index(&self) -> u64 {
         self.first + self.records.len() as u64
     }
-    fn slot(&self, index: u64) -> Option<usize> {
+    fn slot_of_index(&self, index: u64) -> Option<usize> {
         let slot = usize::try_from(index.checked_sub(self.first)?).ok()?;
         (slot < self.records.len()).then_some(slot)
     }
 
     /// Adds an entry found in the write-ahead log during recovery.
-    pub(crate) fn recover_entry(&mut self, log_position: LogPosition, position: Position) -> io::Result<()> {
+    pub(crate) fn recover_entry(
+        &mut self,
+        log_position: LogPosition,
+        position: FramePosition,
+    ) -> io::Result<()> {
         if self.purged.is_some_and(|purged| log_position.index <= purged.index) {
             return Ok(());
         }
@@ -164,13 +168,13 @@ impl TailState {
     /// Returns the term starts up to a committed entry.
     pub(crate) fn term_starts(&self, committed: LogPosition) -> TermStarts {
         let mut starts = self.purged_terms.clone();
-        starts.record(committed);
+        starts.record_committed(committed);
         // If a snapshot has replaced the log, the entries here may never have been committed.
-        let mut last = self.slot(committed.index).filter(|_| self.contains(committed));
+        let mut last = self.slot_of_index(committed.index).filter(|_| self.contains(committed));
         while let Some(slot) = last {
             let term = self.records[slot].term;
             let first = self.records.partition_point(|record| record.term < term);
-            starts.record(LogPosition { term, index: self.first + first as u64 });
+            starts.record_committed(LogPosition { term, index: self.first + first as u64 });
             last = first.min(slot).checked_sub(1);
         }
         starts
@@ -191,14 +195,14 @@ impl TailState {
 
     /// Returns how far the log can be purged when the group no longer needs the entries up to `up_to`, or
     /// `None` if nothing can be purged.
-    pub(crate) fn purgeable(&self, up_to: LogPosition) -> Option<LogPosition> {
+    pub(crate) fn purgeable_through(&self, up_to: LogPosition) -> Option<LogPosition> {
         let Some(retention) = self.retention else { return Some(up_to) };
         let position_at = |slot: usize| {
             let index = self.first + slot as u64;
             LogPosition { term: self.records[slot].term, index }
         };
         // If a snapshot has replaced the log, the entries here may never have been committed.
-        let last = self.slot(up_to.index).filter(|slot| position_at(*slot) == up_to);
+        let last = self.slot_of_index(up_to.index).filter(|slot| position_at(*slot) == up_to);
         let Some(last) = last else { return Some(up_to) };
         let mut bytes = 0;
         let retained = self.records.range(..=last).rev().take_while(|record| {
@@ -207,7 +211,7 @@ impl TailState {
         });
         // The first retained slot must be both needed by the consumer and within the byte budget.
         let fits = last + 1 - retained.count();
-        let needed = match self.slot(retention.from) {
+        let needed = match self.slot_of_index(retention.from) {
             Some(slot) => slot.min(last + 1),
             None if retention.from > up_to.index => last + 1,
             None => 0,
@@ -242,7 +246,7 @@ impl TailState {
         };
         let conflicts = |log_position: &LogPosition| {
             log_position.index <= committed.index
-                && self.slot(log_position.index).is_some()
+                && self.slot_of_index(log_position.index).is_some()
                 && !self.contains(*log_position)
         };
         // The leader was elected by nodes that had forgotten this term, so it has different entries at the
@@ -264,7 +268,8 @@ impl TailState {
     }
     /// Returns whether the log has an entry with exactly this term and index.
     pub(crate) fn contains(&self, log_position: LogPosition) -> bool {
-        self.slot(log_position.index).is_some_and(|slot| self.records[slot].term == log_position.term)
+        self.slot_of_index(log_position.index)
+            .is_some_and(|slot| self.records[slot].term == log_position.term)
     }
     /// Records the group's commit position, as determined locally or reported by the leader.
     pub(crate) fn record_commit(&mut self, at: LogPosition) {
@@ -280,25 +285,25 @@ impl TailState {
 }
 
 /// A [`TailState`] shared between the log, its readers and the writer thread.
-pub(crate) struct Tail {
+pub(crate) struct SharedTail {
     state: Mutex<TailState>,
     cache_bytes_max: usize,
 }
 
-impl Tail {
+impl SharedTail {
     pub(crate) fn new(state: TailState, cache_bytes_max: usize) -> Self {
         Self { state: Mutex::new(state), cache_bytes_max }
     }
 
     /// Locks the state. Poisoning is ignored: a partial update by a panicking thread matters less than the
     /// shutdown that the panic causes.
-    pub(crate) fn state(&self) -> MutexGuard<'_, TailState> {
+    pub(crate) fn lock_state(&self) -> MutexGuard<'_, TailState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Appends entries, which are readable immediately.
     pub(crate) fn append(&self, entries: &[RaftEntry]) {
-        let (mut state, now) = (self.state(), Instant::now());
+        let (mut state, now) = (self.lock_state(), Instant::now());
         for entry in entries {
             if state.records.is_empty() {
                 state.first = entry.log_id.index.max(state.first);
@@ -318,23 +323,24 @@ impl Tail {
     }
 
     /// Marks entries as durable and evicts those that the cache no longer keeps.
-    pub(crate) fn mark_durable(&self, durable: &[(LogPosition, Position)]) {
-        let mut state = self.state();
+    pub(crate) fn mark_durable(&self, durable: &[(LogPosition, FramePosition)]) {
+        let mut state = self.lock_state();
         for (log_position, position) in durable {
             // Ignore an entry that was truncated while it was being written.
-            if let Some(slot) =
-                state.slot(log_position.index).filter(|slot| state.records[*slot].term == log_position.term)
+            if let Some(slot) = state
+                .slot_of_index(log_position.index)
+                .filter(|slot| state.records[*slot].term == log_position.term)
             {
                 state.records[slot].position = Some(*position);
             }
         }
-        state.evict(self.cache_bytes_max, Instant::now());
+        state.evict_cached_entries(self.cache_bytes_max, Instant::now());
     }
 
     /// Returns the last entry at or before `committed` that is on this node's disk.
-    pub(crate) fn durable(&self, committed: LogPosition) -> Option<LogPosition> {
-        let state = self.state();
-        let Some(last) = state.slot(committed.index) else { return Some(committed) };
+    pub(crate) fn last_durable_through(&self, committed: LogPosition) -> Option<LogPosition> {
+        let state = self.lock_state();
+        let Some(last) = state.slot_of_index(committed.index) else { return Some(committed) };
         let is_on_disk = |slot: &usize| state.records[*slot].position.is_some();
         let position_at =
             |slot: usize| LogPosition { term: state.records[slot].term, index: state.first + slot as u64 };
@@ -343,12 +349,12 @@ impl Tail {
 
     /// Returns the available entries in `start..end`, limited to about `bytes_max` bytes but at least one
     /// entry.
-    pub(crate) fn contents(&self, start: u64, end: u64, bytes_max: usize) -> Vec<EntryContent> {
-        let state = self.state();
+    pub(crate) fn entry_contents(&self, start: u64, end: u64, bytes_max: usize) -> Vec<EntryContent> {
+        let state = self.lock_state();
         let (mut contents, mut bytes) = (Vec::new(), 0);
         let mut index = start.max(state.first);
         while index < end.min(state.next_index()) && (contents.is_empty() || bytes < bytes_max) {
-            let Some(record) = state.slot(index).map(|slot| &state.records[slot]) else { break };
+            let Some(record) = state.slot_of_index(index).map(|slot| &state.records[slot]) else { break };
             let log_position = LogPosition { term: record.term, index };
             contents.push(match (&record.cached, record.position) {
                 (Some((body, _)), _) => {
@@ -372,8 +378,8 @@ impl Tail {
     }
 
     /// Returns the last purged entry and the last entry.
-    pub(crate) fn bounds(&self) -> (Option<LogPosition>, Option<LogPosition>) {
-        let state = self.state();
+    pub(crate) fn purged_and_last_positions(&self) -> (Option<LogPosition>, Option<LogPosition>) {
+        let state = self.lock_state();
         let last = state
             .records
             .back()
@@ -382,15 +388,15 @@ impl Tail {
     }
 
     pub(crate) fn vote(&self) -> Option<Vote> {
-        self.state().vote
+        self.lock_state().vote
     }
-    pub(crate) fn committed(&self) -> Option<LogPosition> {
-        self.state().committed
+    pub(crate) fn last_committed(&self) -> Option<LogPosition> {
+        self.lock_state().committed
     }
 
     /// Returns the oldest write-ahead log segment that still holds data of this group.
     pub(crate) fn oldest_segment(&self) -> Option<SegmentNumber> {
-        self.state().records.front().and_then(|record| record.position).map(|position| position.segment)
+        self.lock_state().records.front().and_then(|record| record.position).map(|position| position.segment)
     }
 }
 
@@ -400,10 +406,10 @@ mod tests {
     use crate::types::GroupId;
 
     /// Returns a log with entries 10 to 19 of term 1, 1 KiB each.
-    fn state() -> TailState {
+    fn sample_tail_state() -> TailState {
         let mut state = TailState::default();
         for index in 10..20 {
-            let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 << 10 };
+            let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 << 10 };
             state.recover_entry(LogPosition { term: 1, index }, position).unwrap();
         }
         state
@@ -411,7 +417,8 @@ mod tests {
 
     #[test]
     fn cache_evicts_by_size_and_age_but_only_durable_entries() {
-        let (mut state, start, body) = (state(), Instant::now(), Bytes::from(vec![0; CACHE_BYTES_MIN]));
+        let (mut state, start, body) =
+            (sample_tail_state(), Instant::now(), Bytes::from(vec![0; CACHE_BYTES_MIN]));
         let second = |number| start + Duration::from_secs(number);
         for (number, record) in (0..).zip(&mut state.records) {
             (record.cached, record.body_bytes) = (Some((body.clone(), second(number))), body.len());
@@ -419,7 +426,7 @@ mod tests {
         (state.first_cached, state.cached_bytes) = (0, 10 * body.len());
         let position = state.records[7].position.take();
         let cached_after = |state: &mut TailState, mib_max: usize, now| {
-            state.evict(mib_max << 20, second(now));
+            state.evict_cached_entries(mib_max << 20, second(now));
             state.records.iter().filter(|record| record.cached.is_some()).count()
         };
         assert_eq!(cached_after(&mut state, 64, 3), 10);
@@ -433,14 +440,14 @@ mod tests {
     #[test]
     fn leader_missing_committed_entries_is_detected_after_both_purge() {
         let at = |term, index| LogPosition { term, index };
-        let mut replica = state();
+        let mut replica = sample_tail_state();
         replica.set_vote(Vote::new(1, 1));
         replica.set_committed(Some(at(1, 19)));
         replica.purge(at(1, 19));
         for (elected_at, missing) in [(15, Some(at(2, 15))), (20, None)] {
-            let mut leader = state();
+            let mut leader = sample_tail_state();
             leader.truncate(elected_at);
-            let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
+            let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
             for index in elected_at..60 {
                 leader.recover_entry(at(if index < 50 { 2 } else { 4 }, index), position).unwrap();
             }
@@ -457,7 +464,7 @@ mod tests {
     #[test]
     fn second_leader_of_a_term_misses_committed_entries() {
         let at = |term, index| LogPosition { term, index };
-        let mut state = state();
+        let mut state = sample_tail_state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
         let missing = |state: &TailState, term, voted_for| {
@@ -471,7 +478,7 @@ mod tests {
     #[test]
     fn leader_missing_committed_entries_is_detected_from_its_log() {
         let at = |term, index| LogPosition { term, index };
-        let mut state = state();
+        let mut state = sample_tail_state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
         let missing = |state: &TailState, leader_commit, log: [Option<LogPosition>; 2]| {
@@ -507,7 +514,7 @@ mod tests {
     fn idle_replica_is_in_sync_only_if_nothing_differs() {
         let at = |term, index| LogPosition { term, index };
         let idle = |term, end| IdleGroup { group: GroupId(1), term, end };
-        let mut state = state();
+        let mut state = sample_tail_state();
         state.set_vote(Vote { committed: true, ..Vote::new(2, 7) });
         state.set_committed(Some(at(1, 18)));
         assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "the replica's commit index is behind");
@@ -526,13 +533,13 @@ mod tests {
     #[test]
     fn committed_but_unflushed_entries_are_not_durable() {
         let at = |index| LogPosition { term: 1, index };
-        let tail = Tail::new(state(), 1 << 20);
+        let tail = SharedTail::new(sample_tail_state(), 1 << 20);
         let entry =
             |index| codec::entry_from(at(index).log_id(), codec::kind::BLANK, 0, Bytes::new()).unwrap();
         tail.append(&[entry(20), entry(21)]);
-        let durable = |index| tail.durable(at(index)).map(|log_position| log_position.index);
+        let durable = |index| tail.last_durable_through(at(index)).map(|log_position| log_position.index);
         assert_eq!([15, 19, 20, 21].map(durable), [15, 19, 19, 19].map(Some));
-        let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
+        let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
         tail.mark_durable(&[(at(20), position)]);
         assert_eq!([20, 21].map(durable), [Some(20); 2]);
         assert_eq!(durable(3), Some(3), "purged entries were durable");
@@ -541,21 +548,21 @@ mod tests {
     #[test]
     fn needed_entries_are_retained_within_the_budget() {
         let at = |index| LogPosition { term: 1, index };
-        let mut state = state();
-        assert_eq!(state.purgeable(at(15)), Some(at(15)), "no other consumer retains entries");
+        let mut state = sample_tail_state();
+        assert_eq!(state.purgeable_through(at(15)), Some(at(15)), "no other consumer retains entries");
         state.enable_retention(1 << 20);
-        assert_eq!(state.purgeable(at(15)), None, "the consumer has not reported its progress");
+        assert_eq!(state.purgeable_through(at(15)), None, "the consumer has not reported its progress");
         for (through, expected) in
             [(9, None), (12, Some(at(12))), (11, Some(at(12))), (15, Some(at(15))), (40, Some(at(15)))]
         {
             state.release_through(through);
-            assert_eq!(state.purgeable(at(15)), expected, "through {through}");
+            assert_eq!(state.purgeable_through(at(15)), expected, "through {through}");
         }
         state.enable_retention(10 << 10);
-        assert_eq!(state.purgeable(at(15)), Some(at(13)), "two entries fit in the budget");
+        assert_eq!(state.purgeable_through(at(15)), Some(at(13)), "two entries fit in the budget");
         // A snapshot of a different log, or at a later position, replaces all entries.
         for state_snapshot in [LogPosition { term: 2, index: 15 }, at(30)] {
-            assert_eq!(state.purgeable(state_snapshot), Some(state_snapshot));
+            assert_eq!(state.purgeable_through(state_snapshot), Some(state_snapshot));
         }
     }
 }

@@ -20,7 +20,7 @@ pub(crate) struct TermStarts(BTreeMap<u64, u64>);
 
 impl TermStarts {
     /// Records a committed entry.
-    pub(crate) fn record(&mut self, position: LogPosition) {
+    pub(crate) fn record_committed(&mut self, position: LogPosition) {
         let index = self.0.entry(position.term).or_insert(position.index);
         *index = position.index.min(*index);
         if self.0.len() > TERMS_MAX {
@@ -48,7 +48,7 @@ impl TermStarts {
             return Ok(starts);
         }
         for _term in 0..reader.u32()? {
-            starts.record(LogPosition { term: reader.u64()?, index: reader.u64()? });
+            starts.record_committed(LogPosition { term: reader.u64()?, index: reader.u64()? });
         }
         Ok(starts)
     }
@@ -56,7 +56,7 @@ impl TermStarts {
 
 impl Extend<LogPosition> for TermStarts {
     fn extend<I: IntoIterator<Item = LogPosition>>(&mut self, positions: I) {
-        positions.into_iter().for_each(|position| self.record(position));
+        positions.into_iter().for_each(|position| self.record_committed(position));
     }
 }
 

@@ -111,7 +111,7 @@ pub struct SnapshotPart {
 
 impl SnapshotPart {
     /// Describes bytes that have no hash of their own, using the first half of their SHA-256.
-    pub fn of(bytes: &[u8]) -> Self {
+    pub fn from_content(bytes: &[u8]) -> Self {
         let mut hash = [0; 16];
         hash.copy_from_slice(&Sha256::digest(bytes)[..16]);
         Self { hash, bytes: bytes.len() as u64 }
@@ -120,9 +120,9 @@ impl SnapshotPart {
 
 /// The type configuration for the Raft library.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Types;
+pub(crate) struct RaftTypes;
 
-impl RaftTypeConfig for Types {
+impl RaftTypeConfig for RaftTypes {
     type D = EntryBatch;
     type R = MachineResponse;
     type NodeId = u64;
@@ -145,16 +145,16 @@ impl RaftTypeConfig for Types {
     type ErrorSource = openraft::impls::BoxedErrorSource;
 }
 
-pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<Types>;
-pub(crate) type LogId = openraft::type_config::alias::LogIdOf<Types>;
-pub(crate) type Vote = openraft::type_config::alias::VoteOf<Types>;
-pub(crate) type CommittedLeader = openraft::type_config::alias::CommittedLeaderIdOf<Types>;
-pub(crate) type LeaderId = openraft::type_config::alias::LeaderIdOf<Types>;
+pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<RaftTypes>;
+pub(crate) type LogId = openraft::type_config::alias::LogIdOf<RaftTypes>;
+pub(crate) type Vote = openraft::type_config::alias::VoteOf<RaftTypes>;
+pub(crate) type CommittedLeader = openraft::type_config::alias::CommittedLeaderIdOf<RaftTypes>;
+pub(crate) type LeaderId = openraft::type_config::alias::LeaderIdOf<RaftTypes>;
 pub(crate) type Membership = openraft::Membership<u64, Peer>;
-pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<Types>;
+pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<RaftTypes>;
 
 impl LogPosition {
-    pub(crate) fn of(id: LogId) -> Self {
+    pub(crate) fn from_log_id(id: LogId) -> Self {
         Self { term: *id.leader_id, index: id.index }
     }
     pub(crate) fn log_id(self) -> LogId {

@@ -1,7 +1,7 @@
 //! Checks that this node's logs reach as far as its peers have observed, and reports what it has observed of
 //! theirs.
 
-use crate::tail::Tail;
+use crate::tail::SharedTail;
 use crate::types::{GroupId, LogPosition};
 use fen_net::{NodeId, ObservedLog};
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// A view of all groups' logs on this node, used to detect stale disk copies. Cheap to clone.
 #[derive(Clone)]
 pub struct LogWitness {
-    groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
+    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>,
 }
 
 impl std::fmt::Debug for LogWitness {
@@ -20,7 +20,7 @@ impl std::fmt::Debug for LogWitness {
 }
 
 impl LogWitness {
-    pub(crate) fn new(groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>) -> Self {
+    pub(crate) fn new(groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>) -> Self {
         Self { groups }
     }
 
@@ -28,7 +28,7 @@ impl LogWitness {
     pub fn observed_logs(&self, peer: NodeId) -> Vec<ObservedLog> {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let observed = groups.iter().filter_map(|(group, tail)| {
-            let log = tail.state().peers.get(peer.0)?;
+            let log = tail.lock_state().peers.get(peer.0)?;
             Some(ObservedLog {
                 group: group.0,
                 term: log.position.term,
@@ -46,8 +46,8 @@ impl LogWitness {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups.get(&GroupId(observed.group));
         let (last, voted_term) = tail.map_or((None, 0), |tail| {
-            let last = tail.bounds().1;
-            (last, tail.state().vote_term())
+            let last = tail.purged_and_last_positions().1;
+            (last, tail.lock_state().vote_term())
         });
         let name = if observed.group == 0 {
             "the cluster directory".to_owned()
@@ -70,36 +70,36 @@ mod tests {
     use super::*;
     use crate::tail::TailState;
     use crate::types::Vote;
-    use fen_store::wal::{Position, SegmentNumber};
+    use fen_store::wal::{FramePosition, SegmentNumber};
 
-    fn at(term: u64, index: u64) -> LogPosition {
+    fn log_position(term: u64, index: u64) -> LogPosition {
         LogPosition { term, index }
     }
 
     /// Returns a log with entries 1 to 9 of term 2, on a node that has voted in term 2.
-    fn tail() -> Tail {
+    fn sample_tail() -> SharedTail {
         let mut state = TailState::default();
-        let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
+        let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
         for index in 1..10 {
-            state.recover_entry(at(2, index), position).unwrap();
+            state.recover_entry(log_position(2, index), position).unwrap();
         }
         state.set_vote(Vote::new(2, 1));
-        Tail::new(state, 1)
+        SharedTail::new(state, 1)
     }
 
-    fn witness(tail: Tail) -> LogWitness {
+    fn test_witness(tail: SharedTail) -> LogWitness {
         LogWitness::new(Arc::new(Mutex::new(HashMap::from([(GroupId(1), Arc::new(tail))]))))
     }
 
     #[test]
     fn only_committed_entries_acknowledged_in_this_term_are_recorded() {
-        let tail = tail();
-        tail.state().peers.acknowledged(2, 2, at(2, 9));
-        tail.state().peers.acknowledged(3, 2, at(2, 4));
-        tail.state().peers.acknowledged(4, 1, at(1, 9));
-        tail.state().record_commit(at(2, 7));
-        tail.state().peers.record_vote(5, 2);
-        let witness = witness(tail);
+        let tail = sample_tail();
+        tail.lock_state().peers.record_acknowledgement(2, 2, log_position(2, 9));
+        tail.lock_state().peers.record_acknowledgement(3, 2, log_position(2, 4));
+        tail.lock_state().peers.record_acknowledgement(4, 1, log_position(1, 9));
+        tail.lock_state().record_commit(log_position(2, 7));
+        tail.lock_state().peers.record_vote(5, 2);
+        let witness = test_witness(tail);
         let observed = |peer| {
             witness.observed_logs(NodeId(peer)).first().map(|log| (log.term, log.index, log.voted_term))
         };
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn log_shorter_than_a_peer_observed_is_stale() {
-        let witness = witness(tail());
+        let witness = test_witness(sample_tail());
         let missing = |group, term, index, voted| {
             witness.describe_missing(&ObservedLog { group, term, index, voted_term: voted })
         };

@@ -4,11 +4,11 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use bytes::Bytes;
-use fen_net::{ClusterId, Links, Listener, ListenerHandle, NodeId, Security};
+use fen_net::{ClusterId, LinkPool, ListenerHandle, NodeId, PeerListener, SecurityMode};
 use fen_raft::{
-    Checkpoint, EntryBatch, Executor, ForwardHandler, GroupContext, GroupError, GroupId, Groups, Inbox,
-    LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming, Recipient, ReplicationGroup,
-    SnapshotMark, StateMachine, StateSnapshot,
+    CheckpointProgress, EntryBatch, Executor, ForwardHandler, GroupContext, GroupError, GroupId,
+    GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming, ReplicationGroup,
+    ResponseRecipient, SnapshotInbox, SnapshotMark, StateMachine, StateSnapshot,
 };
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -70,7 +70,7 @@ impl StateMachine for HashingMachine {
         &mut self,
         _position: LogPosition,
         entry_batch: &EntryBatch,
-        _audience: Recipient,
+        _audience: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
         self.count += 1;
         for byte in &entry_batch.body {
@@ -78,11 +78,11 @@ impl StateMachine for HashingMachine {
         }
         Ok(MachineResponse(Bytes::copy_from_slice(&self.count.to_le_bytes())))
     }
-    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
+    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {
         let bytes: Vec<u8> = [self.count.to_le_bytes(), self.hash.to_le_bytes()].concat();
         let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) };
         *self.stored_snapshot.lock().unwrap() = Some(state_snapshot.clone());
-        Ok(Checkpoint::Complete(state_snapshot))
+        Ok(CheckpointProgress::Complete(state_snapshot))
     }
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
         Ok(self.stored_snapshot.lock().unwrap().clone())
@@ -134,11 +134,11 @@ impl Node {
         let log_writer =
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1 << 20).unwrap();
         let log_writer = if self.is_archived { log_writer.with_retention(64 << 20) } else { log_writer };
-        let links = Links::new(CLUSTER, self.id, Security::Plain);
+        let links = LinkPool::new(CLUSTER, self.id, SecurityMode::Plain);
         let timing = TIMING;
         let (replay_bytes_max, retained_entries) = (u64::MAX, 100);
-        let inbox = Inbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
-        let groups = Groups::new(inbox.clone(), Arc::new(RejectingHandler));
+        let inbox = SnapshotInbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
+        let groups = GroupRegistry::new(inbox.clone(), Arc::new(RejectingHandler));
         let context = GroupContext {
             node: self.id,
             log_writer: &log_writer,
@@ -156,7 +156,7 @@ impl Node {
         // The previous listener closes its socket only when its task ends.
         let deadline = Instant::now() + TIMEOUT;
         let listener = loop {
-            match Listener::bind(address, CLUSTER, self.id, Security::Plain).await {
+            match PeerListener::bind(address, CLUSTER, self.id, SecurityMode::Plain).await {
                 Ok(listener) => break listener,
                 Err(error) => assert!(Instant::now() < deadline, "{error}"),
             }
@@ -213,7 +213,7 @@ async fn leader(nodes: &[Node]) -> usize {
         nodes.iter().filter(|node| node.running.is_none()).map(|node| node.id).collect();
     let has_live_leader =
         |status: &fen_raft::GroupStatus| status.leader.is_some_and(|leader| !down.contains(&leader));
-    let status = any.group().wait_for(TIMEOUT, has_live_leader).await.unwrap();
+    let status = any.group().wait_for_status(TIMEOUT, has_live_leader).await.unwrap();
     nodes.iter().position(|node| Some(node.id) == status.leader).unwrap()
 }
 
@@ -299,10 +299,10 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
         nodes[1].stored_snapshot.lock().unwrap().is_some(),
         "the new replica must have installed the snapshot"
     );
-    let status = nodes[2].group().wait_for(TIMEOUT, |status| status.voters == voters).await.unwrap();
+    let status = nodes[2].group().wait_for_status(TIMEOUT, |status| status.voters == voters).await.unwrap();
     assert_eq!(status.leader, Some(NodeId(1)));
     nodes[0].group().transfer_leadership(NodeId(2)).await.unwrap();
-    nodes[2].group().wait_for(TIMEOUT, |status| status.leader == Some(NodeId(2))).await.unwrap();
+    nodes[2].group().wait_for_status(TIMEOUT, |status| status.leader == Some(NodeId(2))).await.unwrap();
     propose(&nodes, b"under the new leader").await;
     assert_converged(&nodes, 3_002).await;
 }
@@ -347,7 +347,7 @@ async fn idle_group_accepts_writes_immediately_and_fails_over_in_time() {
     let leader = wait_until_idle(&nodes).await;
     let next = nodes[(leader + 1) % 3].id;
     nodes[leader].group().transfer_leadership(next).await.unwrap();
-    nodes[leader].group().wait_for(TIMEOUT, |status| status.leader == Some(next)).await.unwrap();
+    nodes[leader].group().wait_for_status(TIMEOUT, |status| status.leader == Some(next)).await.unwrap();
     assert_eq!(propose(&nodes, b"under the next").await, 5);
     assert_converged(&nodes, 5).await;
 }
@@ -363,7 +363,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
         let first = leader(&nodes).await;
         nodes.swap(0, first);
         nodes[2].stop().await;
-        let image = nodes[1].disk.image();
+        let image = nodes[1].disk.durable_copy();
         for _entry_batch in 0..20 {
             propose(&nodes, b"answered").await;
         }
@@ -392,7 +392,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
             assert_converged(&nodes, propose(&nodes, b"the last").await).await;
             for node in &mut nodes[1..] {
                 node.group().trigger_snapshot().await.unwrap();
-                node.group().wait_for(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
+                node.group().wait_for_status(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
                 node.stop().await;
                 node.start().await;
             }
@@ -429,14 +429,14 @@ async fn unarchived_entries_survive_snapshots_and_restarts() {
         propose(&nodes, &entry_batch.to_le_bytes()).await;
     }
     nodes[0].group().trigger_snapshot().await.unwrap();
-    nodes[0].group().wait_for(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
+    nodes[0].group().wait_for_status(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
     nodes[0].stop().await;
     nodes[0].start().await;
     propose(&nodes, b"after the restart").await;
 
     let (mut all, mut next) = (Vec::new(), 0);
     loop {
-        let entries = nodes[0].group().committed(next).await.unwrap();
+        let entries = nodes[0].group().read_committed_entries(next).await.unwrap();
         let Some(last) = entries.last() else { break };
         next = last.position.index + 1;
         all.extend(entries);
@@ -451,5 +451,5 @@ async fn unarchived_entries_survive_snapshots_and_restarts() {
     nodes[0].group().mark_archived(150);
     nodes[0].group().trigger_snapshot().await.unwrap();
     wait_for_log_start(&nodes[0], 151).await;
-    assert_eq!(nodes[0].group().committed(0).await.unwrap()[0].position.index, 151);
+    assert_eq!(nodes[0].group().read_committed_entries(0).await.unwrap()[0].position.index, 151);
 }

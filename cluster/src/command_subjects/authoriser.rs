@@ -129,7 +129,7 @@ impl<'a> CommandAuthoriser<'a> {
             let mut sums = self.new_moved_sums(DailyTotalKind::Paid);
             let paid = openings().map(|opening| {
                 let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
-                sums.add(opening.account.ledger.get(), opening_balance(&opening), is_linked)
+                sums.add_event_amount(opening.account.ledger.get(), opening_balance(&opening), is_linked)
             });
             self.authorise(Operation::CreateTransfers, paid)?;
         }
@@ -149,7 +149,7 @@ impl<'a> CommandAuthoriser<'a> {
         let (mut sums, mut earlier) =
             (self.new_moved_sums(DailyTotalKind::Paid), EarlierReservations::default());
         let touched = |event: Transfer| {
-            let moved = earlier.moved_by(&event, self.facts);
+            let moved = earlier.track_moved_amount(&event, self.facts);
             sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
         };
         let payments = self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
@@ -199,14 +199,17 @@ impl<'a> CommandAuthoriser<'a> {
             (self.new_moved_sums(DailyTotalKind::Paid), self.new_moved_sums(DailyTotalKind::Lent));
         combine_results(events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
-            let sums =
-                if DailyTotalKind::of(operation) == DailyTotalKind::Lent { &mut lent } else { &mut paid };
+            let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
+                &mut lent
+            } else {
+                &mut paid
+            };
             // Evaluated lazily, only if there is a scope to check.
             let touched = std::iter::once_with(|| {
                 let (ledger, product) = self.facts.loan_ledger_and_product(order, product_id);
                 EventAttributes {
                     product,
-                    ..sums.add(ledger, amount_of_order(order, self.facts).get(), false)
+                    ..sums.add_event_amount(ledger, amount_of_order(order, self.facts).get(), false)
                 }
             });
             self.authorise(operation, touched)
@@ -266,9 +269,12 @@ impl<'a> CommandAuthoriser<'a> {
                 operation = Operation::EndRule;
             }
             let ledger = ledger_of_agreement(order, self.facts);
-            let sums =
-                if DailyTotalKind::of(operation) == DailyTotalKind::Lent { &mut sums.1 } else { &mut sums.0 };
-            let touched = sums.add(ledger, order.act.amount_towards_limits(), false);
+            let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
+                &mut sums.1
+            } else {
+                &mut sums.0
+            };
+            let touched = sums.add_event_amount(ledger, order.act.amount_towards_limits(), false);
             let product =
                 product_of_agreement(&order.act).unwrap_or_else(|| product_of_case(order, self.facts));
             let touched = EventAttributes { product, ..touched };

@@ -98,7 +98,7 @@ pub(crate) struct ReservationDetails {
 
 impl ReservationDetails {
     /// Looks up a reservation, or returns `None` if it is not open in this ledger.
-    pub(crate) fn of(pending: TransferId, facts: &dyn CommandFacts) -> Option<Self> {
+    pub(crate) fn look_up_open(pending: TransferId, facts: &dyn CommandFacts) -> Option<Self> {
         let to_wire = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
         let alone =
             Some(facts.reservation(pending)).filter(|(ledger, _)| *ledger != LedgerCode::default())?;
@@ -114,7 +114,7 @@ impl ReservationDetails {
         Self::from_wire(&self.alone)
     }
 
-    pub(crate) fn in_chain(&self) -> Vec<(LedgerCode, Amount)> {
+    pub(crate) fn chain_amounts(&self) -> Vec<(LedgerCode, Amount)> {
         self.in_chain.iter().map(Self::from_wire).collect()
     }
 }

@@ -42,7 +42,11 @@ pub(super) struct EarlierReservations(BTreeMap<TransferId, (LedgerCode, Amount)>
 impl EarlierReservations {
     /// Returns the amount that the next transfer moves. A post moves its specified amount or the entire
     /// reservation; a void moves nothing.
-    pub(super) fn moved_by(&mut self, transfer: &Transfer, facts: &dyn CommandFacts) -> MovedByTransfer {
+    pub(super) fn track_moved_amount(
+        &mut self,
+        transfer: &Transfer,
+        facts: &dyn CommandFacts,
+    ) -> MovedByTransfer {
         if !transfer.flags.intersects(POST_OR_VOID) {
             let reserves = transfer.flags.contains(TransferFlags::PENDING);
             if reserves {
@@ -142,7 +146,7 @@ pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn Comma
             let mut earlier = EarlierReservations::default();
             let moved = |event: Transfer| {
                 let MovedByTransfer { ledger, amount, kind, is_counted, .. } =
-                    earlier.moved_by(&event, facts);
+                    earlier.track_moved_amount(&event, facts);
                 (ledger.get(), kind, if is_counted { amount } else { 0 })
             };
             iter_packed_records::<Transfer>(bytes).map(moved).collect()
@@ -166,7 +170,7 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
     let moved = |order: &LoanOrder| {
         let (operation, product_id, _) = classify_loan_event(&order.act);
         let (ledger, _) = facts.loan_ledger_and_product(order, product_id);
-        (ledger, DailyTotalKind::of(operation), amount_of_order(order, facts).get())
+        (ledger, DailyTotalKind::for_operation(operation), amount_of_order(order, facts).get())
     };
     orders.iter().map(moved).collect()
 }
@@ -174,7 +178,7 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
 /// Returns the amount that each account agreement moves.
 pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
-        let kind = DailyTotalKind::of(agreement_operation(&order.act));
+        let kind = DailyTotalKind::for_operation(agreement_operation(&order.act));
         (ledger_of_agreement(order, facts), kind, order.act.amount_towards_limits())
     };
     orders.iter().map(moved).collect()

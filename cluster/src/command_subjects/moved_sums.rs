@@ -51,7 +51,7 @@ impl<'a> MovedSums<'a> {
         let Some(principal) =
             self.principal.filter(|_| moved.kind != DailyTotalKind::Paid && moved.amount > 0)
         else {
-            return self.add(ledger, amount, is_linked);
+            return self.add_event_amount(ledger, amount, is_linked);
         };
         let reserves = moved.kind == DailyTotalKind::Reserved;
         let newly_reserved = if reserves { moved.amount } else { 0 };
@@ -66,7 +66,7 @@ impl<'a> MovedSums<'a> {
         self.add_counting(ledger, (amount, counted), is_linked)
     }
 
-    pub(super) fn add(&mut self, ledger: u32, amount: u128, is_linked: bool) -> EventAttributes {
+    pub(super) fn add_event_amount(&mut self, ledger: u32, amount: u128, is_linked: bool) -> EventAttributes {
         self.add_counting(ledger, (amount, amount), is_linked)
     }
 

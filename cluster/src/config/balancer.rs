@@ -26,7 +26,7 @@ impl Default for BalancerConfig {
 }
 
 impl BalancerConfig {
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), String> {
         if self.lost_seconds == 0 || self.split_seconds == 0 {
             return Err("balancer: lost_seconds and split_seconds must be at least 1".to_owned());
         }
@@ -47,7 +47,7 @@ impl super::Config {
     ///
     /// # Errors
     /// Returns an error if the name is invalid.
-    pub fn in_zone(self, zone: &str) -> Result<Self, String> {
+    pub fn with_zone(self, zone: &str) -> Result<Self, String> {
         check_zone(zone)?;
         Ok(Self { zone: Some(zone.to_owned()), ..self })
     }

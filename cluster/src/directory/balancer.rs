@@ -79,7 +79,7 @@ pub enum BalancerChange {
 }
 
 impl BalancerChange {
-    pub(super) fn operation(&self) -> Operation {
+    pub(super) fn access_operation(&self) -> Operation {
         if matches!(self, Self::Hold { .. }) { Operation::TransferLeader } else { Operation::ChangeMembers }
     }
 
@@ -160,18 +160,19 @@ mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
 
-    fn entry(node: u64) -> NodeEntry {
+    fn sample_node_entry(node: u64) -> NodeEntry {
         NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") }
     }
 
-    fn nodes(count: u64) -> BTreeMap<u64, NodeEntry> {
-        (1..=count).map(|node| (node, entry(node))).collect()
+    fn sample_nodes(count: u64) -> BTreeMap<u64, NodeEntry> {
+        (1..=count).map(|node| (node, sample_node_entry(node))).collect()
     }
 
     fn new_cluster(count: u64) -> Directory {
         let mut directory = Directory::default();
         let version = Behaviour::SIXTH.get();
-        let found = DirectoryChange::FoundAtVersion { nodes: nodes(count), shards: 1, replicas: 0, version };
+        let found =
+            DirectoryChange::FoundAtVersion { nodes: sample_nodes(count), shards: 1, replicas: 0, version };
         directory.apply_change(found.clone()).unwrap();
         directory.apply_change(found).expect("a retry after a leader change succeeds");
         directory
@@ -182,7 +183,7 @@ mod tests {
         let new = new_cluster(4);
         assert!(new.has_balancer() && new.balancer.is_automatic);
         let mut old = Directory::default();
-        old.apply_change(DirectoryChange::Found { nodes: nodes(4), shards: 1, replicas: 0 }).unwrap();
+        old.apply_change(DirectoryChange::Found { nodes: sample_nodes(4), shards: 1, replicas: 0 }).unwrap();
         old.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
         old.apply_change(DirectoryChange::RaiseBehaviour { version: new.behaviour }).unwrap();
         assert_eq!(old.balancer, BalancerState::default());
@@ -200,7 +201,7 @@ mod tests {
         directory.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
         assert!(directory.clone().change_balancer(planned).unwrap_err().contains("out of date"));
         assert!(directory.balancer.hold.as_ref().unwrap().covers_all);
-        directory.apply_change(DirectoryChange::Join { node: 6, entry: entry(6) }).unwrap();
+        directory.apply_change(DirectoryChange::Join { node: 6, entry: sample_node_entry(6) }).unwrap();
         let hold = directory.balancer.hold.unwrap();
         assert_eq!((hold.covers_all, hold.groups), (false, [1].into()));
     }

@@ -56,7 +56,9 @@ pub fn split_accounts_by_shard(directory: &Directory, records: &[u8]) -> Result<
     for record in records.chunks_exact(RECORD_BYTES) {
         let account = Account::read_from_bytes(record).map_err(|_| "invalid account record size")?;
         targets.push(match home::home(account.id) {
-            Home::Slot(slot) => EventTarget::Shard(directory.shard_of(slot).ok_or_else(not_initialised)?),
+            Home::Slot(slot) => {
+                EventTarget::Shard(directory.shard_of_slot(slot).ok_or_else(not_initialised)?)
+            }
             Home::Everywhere => EventTarget::Everywhere,
             // No account can have such an id, so any shard can reject it.
             Home::Inherited => EventTarget::Shard(first),
@@ -78,7 +80,7 @@ pub fn split_openings_by_shard(
     for (event, record) in records.chunks_exact(size_of::<AccountOpening>()).enumerate() {
         let opening = AccountOpening::read_from_bytes(record).map_err(|_| "invalid opening record size")?;
         let group = match home::home(opening.account.id) {
-            Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_initialised)?,
+            Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_initialised)?,
             Home::Everywhere if groups.len() > 1 => {
                 return Err(format!(
                     "openings[{event}].account.id: the bank's own accounts are spread over all \
@@ -89,7 +91,7 @@ pub fn split_openings_by_shard(
         };
         if opening.has_balance()
             && let Home::Slot(slot) = home::home(opening.contra_account_id)
-            && directory.shard_of(slot) != Some(group)
+            && directory.shard_of_slot(slot) != Some(group)
         {
             return Err(format!(
                 "openings[{event}].contra_account_id: is on another shard; use one of the bank's own \
@@ -114,7 +116,7 @@ pub fn split_limit_changes_by_shard(
     for (event, record) in records.chunks_exact(size_of::<LimitChange>()).enumerate() {
         let change = LimitChange::read_from_bytes(record).map_err(|_| "a limit's size")?;
         targets.push(EventTarget::Shard(match home::home(change.account_id) {
-            Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_initialised)?,
+            Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_initialised)?,
             Home::Everywhere if groups.len() > 1 => {
                 return Err(format!(
                     "changes[{event}].account_id: the bank's own accounts are spread over all shards \
@@ -180,7 +182,7 @@ pub struct UnroutedTransfers {
 
 impl UnroutedTransfers {
     /// Returns the status of each of its events.
-    pub fn statuses(&self) -> impl Iterator<Item = CreateTransferStatus> + '_ {
+    pub fn event_statuses(&self) -> impl Iterator<Item = CreateTransferStatus> + '_ {
         self.events.clone().map(|event| match self.event {
             Some(rejected) if rejected != event => CreateTransferStatus::LinkedEventFailed,
             Some(_) | None => self.status,
@@ -212,7 +214,7 @@ pub fn split_transfers_by_shard(
     let mut opened = BTreeMap::new();
     for record in records.chunks_exact(RECORD_BYTES) {
         let transfer = Transfer::read_from_bytes(record).map_err(|_| "a transfer's size")?;
-        let shard = |slot| directory.shard_of(slot).ok_or_else(not_initialised);
+        let shard = |slot| directory.shard_of_slot(slot).ok_or_else(not_initialised);
         let route = match home::path(&transfer) {
             Path::Within(slot) => TransferRoute::Local(shard(slot)?),
             Path::Between(debit, credit) => {
@@ -230,7 +232,7 @@ pub fn split_transfers_by_shard(
             }
         };
         if transfer.flags.contains(TransferFlags::PENDING) {
-            opened.insert(transfer.id, route.shard());
+            opened.insert(transfer.id, route.source_shard());
         }
         events.push((transfer, route));
     }
@@ -263,7 +265,7 @@ pub fn group_payments_by_payer_shard(
     payments: &[Transfer],
 ) -> Result<BatchPartsByShard, String> {
     let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_initialised)?;
-    let shard = |slot| directory.shard_of(slot).ok_or_else(not_initialised);
+    let shard = |slot| directory.shard_of_slot(slot).ok_or_else(not_initialised);
     let mut parts = BatchPartsByShard::new();
     for (event, payment) in payments.iter().enumerate() {
         let payment = mark_ledger_initiated(payment);
@@ -293,7 +295,7 @@ enum TransferRoute {
 }
 
 impl TransferRoute {
-    fn shard(self) -> GroupId {
+    fn source_shard(self) -> GroupId {
         match self {
             Self::Local(shard) | Self::CrossShard(shard, _) => shard,
         }
@@ -356,7 +358,7 @@ impl SplitTransferBatch {
                 TransferRoute::CrossShard(..) | TransferRoute::Local(_) => sanitised,
             };
             let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-            let part = self.parts.entry(route.shard()).or_default();
+            let part = self.parts.entry(route.source_shard()).or_default();
             if record.flags.intersects(CROSS_SHARD) {
                 self.first_cross_shard.get_or_insert(event);
             }
@@ -407,7 +409,7 @@ fn group_by_shard(
 #[cfg(feature = "planted")]
 fn inject_lost_fen(part: &mut BatchPart, event: usize) {
     if event > 0
-        && fen_raft::mutations::is_injected(fen_raft::mutations::Bug::LostFen)
+        && fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::LostFen)
         // Limit change records are shorter.
         && let Some(last) = part.records.len().checked_sub(RECORD_BYTES)
         && let Ok(transfer) = Transfer::read_from_bytes(&part.records[last..])
@@ -443,7 +445,8 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
 pub fn unrouted_results(unrouted: &[UnroutedTransfers], known: &[Option<Transfer>]) -> (Vec<usize>, Bytes) {
     let mut results = BytesMut::new();
     for (unrouted, known) in unrouted.iter().zip(known) {
-        let mut statuses: Vec<_> = unrouted.statuses().map(|status| (Timestamp::ZERO, status)).collect();
+        let mut statuses: Vec<_> =
+            unrouted.event_statuses().map(|status| (Timestamp::ZERO, status)).collect();
         if let Some(known) = known {
             statuses.fill((Timestamp::ZERO, CreateTransferStatus::LinkedEventFailed));
             let status = first_difference(&unrouted.first, known).unwrap_or(CreateTransferStatus::Exists);

@@ -153,7 +153,7 @@ pub enum DirectoryChange {
     /// Raises the cluster's behaviour version to at least this one.
     #[serde(rename = "behave")]
     RaiseBehaviour {
-        /// See [`fen_net::Release`].
+        /// See [`fen_net::ReleaseVersions`].
         version: u16,
     },
     /// Records that a shard has reached this behaviour version.
@@ -225,7 +225,7 @@ impl Directory {
         match change {
             DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
             DirectoryChange::FoundAtVersion { nodes, shards, replicas, version } => {
-                self.initialise_at(version, nodes, shards, replicas)
+                self.initialise_at_version(version, nodes, shards, replicas)
             }
             DirectoryChange::Balancer(change) => self.change_balancer(change),
             DirectoryChange::Split { group, change } => self.change_split(group, change),
@@ -263,7 +263,7 @@ impl Directory {
             }
             DirectoryChange::Retire { node } => self.finish_node_removal(node),
             DirectoryChange::Remove { node } => self.start_node_removal(node),
-            DirectoryChange::Readdress { node, entry } => self.readdress(node, entry),
+            DirectoryChange::Readdress { node, entry } => self.change_node_addresses(node, entry),
             DirectoryChange::Identify { node, folder } => {
                 self.record_data_directory_id(node, folder);
                 Ok(())
@@ -303,7 +303,7 @@ impl Directory {
             DirectoryChange::Access(change) => self.access.apply_change(*change),
             DirectoryChange::Site(change) => self.change_site(*change),
             DirectoryChange::Asked { by, change } => {
-                self.authorise(&by, &change)?;
+                self.authorise_change(&by, &change)?;
                 self.apply_change(*change)
             }
         }
@@ -376,14 +376,14 @@ impl DirectoryChange {
 mod tests {
     use super::*;
 
-    fn entry(port: u16) -> NodeEntry {
+    fn sample_node_entry(port: u16) -> NodeEntry {
         NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) }
     }
 
     fn initialised_directory(nodes: u64) -> Directory {
         let mut directory = Directory::default();
         let port = |node: u64| u16::try_from(node * 10).unwrap();
-        let nodes = (1..=nodes).map(|node| (node, entry(port(node)))).collect();
+        let nodes = (1..=nodes).map(|node| (node, sample_node_entry(port(node)))).collect();
         directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
         directory
     }
@@ -391,11 +391,11 @@ mod tests {
     #[test]
     fn shards_get_five_replicas_when_configured() {
         let mut directory = Directory::default();
-        let nodes = (1..=4_u16).map(|node| (u64::from(node), entry(node * 10))).collect();
+        let nodes = (1..=4_u16).map(|node| (u64::from(node), sample_node_entry(node * 10))).collect();
         directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 5 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.founders.len() == 4));
         for node in 5..=6_u16 {
-            let entry = entry(node * 10);
+            let entry = sample_node_entry(node * 10);
             directory.apply_change(DirectoryChange::Join { node: u64::from(node), entry }).unwrap();
         }
         assert!(
@@ -405,7 +405,7 @@ mod tests {
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 5 && !shard.wanted.contains(&1)));
         let restored = directory
-            .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), entry(node * 10))).collect())
+            .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), sample_node_entry(node * 10))).collect())
             .unwrap();
         assert!(
             restored.shards.iter().all(|shard| shard.founders.len() == 5),
@@ -417,7 +417,7 @@ mod tests {
     fn cluster_grows_and_changes_are_idempotent() {
         let mut directory = initialised_directory(1);
         for (node, port) in [(2, 20), (3, 30), (4, 40)] {
-            let join = DirectoryChange::Join { node, entry: entry(port) };
+            let join = DirectoryChange::Join { node, entry: sample_node_entry(port) };
             directory.apply_change(join.clone()).unwrap();
             let once = directory.clone();
             directory.apply_change(join).unwrap();
@@ -429,9 +429,10 @@ mod tests {
             "no more than three replicas"
         );
         let rejected = |change| directory.clone().apply_change(change).unwrap_err();
-        assert!(rejected(DirectoryChange::Join { node: 4, entry: entry(50) }).contains("taken"));
+        assert!(rejected(DirectoryChange::Join { node: 4, entry: sample_node_entry(50) }).contains("taken"));
         assert!(
-            rejected(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 already uses one")
+            rejected(DirectoryChange::Join { node: 5, entry: sample_node_entry(40) })
+                .contains("node 4 already uses one")
         );
         assert!(rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }).contains("has no replica"));
         assert!(rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 }).contains("already"));
@@ -452,7 +453,7 @@ mod tests {
     #[test]
     fn lost_node_is_replaced_and_its_id_is_never_reused() {
         let mut directory = initialised_directory(3);
-        let replace = DirectoryChange::Replace { lost: 2, node: 4, entry: entry(20) };
+        let replace = DirectoryChange::Replace { lost: 2, node: 4, entry: sample_node_entry(20) };
         directory.apply_change(replace.clone()).unwrap();
         directory.apply_change(replace.clone()).unwrap();
         assert_eq!(directory.keepers, [1, 4, 3]);
@@ -466,7 +467,7 @@ mod tests {
         }
         directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
         directory.apply_change(replace).unwrap();
-        let rejoin = directory.apply_change(DirectoryChange::Join { node: 2, entry: entry(90) });
+        let rejoin = directory.apply_change(DirectoryChange::Join { node: 2, entry: sample_node_entry(90) });
         assert!(rejoin.unwrap_err().contains("never used"));
     }
 
@@ -482,22 +483,26 @@ mod tests {
             directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being created")
         );
         assert_eq!(
-            (directory.shards.len(), directory.groups().count()),
+            (directory.shards.len(), directory.all_shard_entries().count()),
             (2, 3),
             "the new shard is not serving yet"
         );
 
         // The first bootstrap node is lost with the only copy.
         let mut aborted = directory.clone();
-        aborted.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
-        assert_eq!(aborted.groups().count(), 2);
+        aborted
+            .apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: sample_node_entry(80) })
+            .unwrap();
+        assert_eq!(aborted.all_shard_entries().count(), 2);
         assert!(aborted.clone().apply_change(other).is_err(), "the parent must resume first");
         aborted.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
         assert!(aborted.clone().apply_change(add(3)).unwrap_err().contains("the next shard is 4"));
         // Once the other replicas have the copy, that node is replaced like any other.
         directory.apply_change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
         directory.apply_change(DirectoryChange::ReplicasReady { group: 3 }).unwrap();
-        directory.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
+        directory
+            .apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: sample_node_entry(80) })
+            .unwrap();
 
         for _attempt in 0..2 {
             directory.apply_change(DirectoryChange::Open { group: 3 }).unwrap();

@@ -7,7 +7,7 @@
 use super::{Directory, DirectoryChange};
 use crate::command_subjects::payment_file_operation;
 use fen_access::check::EventAttributes;
-use fen_access::shard_grants::{RequesterAndApprover, authorize};
+use fen_access::shard_grants::{RequesterAndApprover, authorize_requesters};
 use fen_access::{AccessDenial, EnforcementMode, Operation};
 use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
 use fen_book::{Behaviour, LedgerCode};
@@ -15,10 +15,10 @@ use fen_book::{Behaviour, LedgerCode};
 impl DirectoryChange {
     /// Returns the operation that an operator's change is authorised as. Changes that nodes make themselves
     /// never come from a client.
-    pub(crate) fn operation(&self) -> Operation {
+    pub(crate) fn access_operation(&self) -> Operation {
         match self {
             Self::Found { .. } | Self::FoundAtVersion { .. } => Operation::Found,
-            Self::Balancer(change) => change.operation(),
+            Self::Balancer(change) => change.access_operation(),
             Self::Join { .. }
             | Self::Replace { .. }
             | Self::Move { .. }
@@ -39,7 +39,7 @@ impl DirectoryChange {
             Self::CloseDay { .. } => Operation::CloseDay,
             Self::Access(_) | Self::Granted { .. } => Operation::Grant,
             Self::Site(_) => Operation::SwitchSites,
-            Self::Asked { change, .. } => change.operation(),
+            Self::Asked { change, .. } => change.access_operation(),
         }
     }
 
@@ -60,11 +60,13 @@ pub(super) fn find_standing_instruction<'a>(registry: &'a Batches, name: &str) -
 
 impl Directory {
     /// Checks that the given callers are authorised to make a change.
-    pub(super) fn authorise(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
-        self.authorise_callers(by, change.operation(), change.scope_attributes()).map_err(|rejection| {
-            let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-            fen_access::denial::encode(&rejection.to_string(), needs_approval)
-        })
+    pub(super) fn authorise_change(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
+        self.authorise_callers(by, change.access_operation(), change.scope_attributes()).map_err(
+            |rejection| {
+                let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
+                fen_access::denial::encode(&rejection.to_string(), needs_approval)
+            },
+        )
     }
 
     /// Checks that the given callers are authorised to send a command to the payment file registry. The
@@ -114,13 +116,18 @@ impl Directory {
         operation: Operation,
         touched: Option<EventAttributes>,
     ) -> Result<(), AccessDenial> {
-        if self.access.mode() != EnforcementMode::Closed {
+        if self.access.enforcement_mode() != EnforcementMode::Closed {
             return Ok(());
         }
         let callers = RequesterAndApprover::parse(by);
         let person = |principal| self.access.person_of(principal);
-        authorize(self.access.permission_table(), person, &callers, |holders, principal, approval| {
-            holders.authorize(principal, approval, operation, touched.into_iter())
-        })
+        authorize_requesters(
+            self.access.permission_table(),
+            person,
+            &callers,
+            |holders, principal, approval| {
+                holders.authorize(principal, approval, operation, touched.into_iter())
+            },
+        )
     }
 }

@@ -85,13 +85,13 @@ pub(crate) struct GatewayFacts<'a> {
 
 impl<'a> GatewayFacts<'a> {
     /// Creates facts from the cluster directory alone.
-    pub(crate) fn of(directory: &'a Directory) -> Self {
+    pub(crate) fn from_directory(directory: &'a Directory) -> Self {
         let (moved, loans, ledgers, reservations) = Default::default();
         Self { directory, moved, loans, ledgers, reservations }
     }
 
     /// Returns an authoriser for one principal. Gateways apply the newest rules.
-    pub(crate) fn authoriser<'j>(
+    pub(crate) fn authoriser_for<'j>(
         &'j self,
         principal: Option<&'j Principal>,
         approval: ApprovalRole,
@@ -110,7 +110,7 @@ impl CommandFacts for GatewayFacts<'_> {
     }
 
     fn ledger_of_product(&self, product_id: ProductId) -> u32 {
-        let product = (product_id != 0).then(|| self.directory.product(product_id)).flatten();
+        let product = (product_id != 0).then(|| self.directory.latest_product(product_id)).flatten();
         product.map_or(0, |product| product.ledger)
     }
 
@@ -128,7 +128,7 @@ impl CommandFacts for GatewayFacts<'_> {
     }
 
     fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
-        self.reservations.get(&pending).map(ReservationDetails::in_chain).unwrap_or_default()
+        self.reservations.get(&pending).map(ReservationDetails::chain_amounts).unwrap_or_default()
     }
 
     fn moved_today(&self, _principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
@@ -195,7 +195,7 @@ impl CommandContent<'_> {
     pub(crate) fn moved_amounts(&self, facts: &GatewayFacts<'_>) -> Vec<Vec<MovedAmount>> {
         let moved = match self {
             Self::Records(kind::END_CHAINS, bytes) => {
-                let mut moved = vec![Vec::new(); self.count()];
+                let mut moved = vec![Vec::new(); self.event_count()];
                 for (index, amount) in moved_by_ends(bytes, facts) {
                     moved[index].push(amount);
                 }
@@ -215,7 +215,7 @@ impl CommandContent<'_> {
     }
 
     /// Returns the number of events.
-    pub(crate) fn count(&self) -> usize {
+    pub(crate) fn event_count(&self) -> usize {
         match self {
             Self::Records(number, bytes) => {
                 let record_size = match *number {
@@ -233,7 +233,7 @@ impl CommandContent<'_> {
     }
 
     /// Returns the command's operation. With several events, that of the first.
-    pub(crate) fn operation(&self) -> Operation {
+    pub(crate) fn access_operation(&self) -> Operation {
         match self {
             Self::Records(number, _) => records_operation(*number),
             Self::Orders(orders) => {
@@ -243,7 +243,7 @@ impl CommandContent<'_> {
             Self::Agreements(orders) => {
                 orders.first().map_or(Operation::OpenDeposit, |order| agreement_operation(&order.act))
             }
-            Self::Change(change) => change.operation(),
+            Self::Change(change) => change.access_operation(),
         }
     }
 
@@ -266,7 +266,7 @@ impl CommandContent<'_> {
                 admit(Operation::PutProduct, Some(touched))
             }
             Self::Agreements(orders) => authoriser.check_agreements(orders),
-            Self::Change(_) => admit(self.operation(), None),
+            Self::Change(_) => admit(self.access_operation(), None),
         }
     }
 
@@ -450,7 +450,7 @@ impl DecodedProposal {
     }
 
     /// Returns the command as it was submitted. An end-of-day step never needs approval.
-    pub(crate) fn content(&self) -> Option<CommandContent<'_>> {
+    pub(crate) fn command_content(&self) -> Option<CommandContent<'_>> {
         Some(match self {
             Self::Records(kind, records) => CommandContent::Records(*kind, records),
             Self::Agreements(AgreementCommand::Orders(orders)) => CommandContent::Agreements(orders),

@@ -35,20 +35,20 @@ pub(super) struct SubmittedFile {
 }
 
 impl SubmittedFile {
-    pub(super) fn add_to(&self, sums: &mut DailyTotals) {
+    pub(super) fn add_to_daily_totals(&self, sums: &mut DailyTotals) {
         sums.add(&self.person, self.day, (self.ledger, DailyTotalKind::Paid), self.amount);
     }
 }
 
 /// A submitter and their earlier submissions.
-struct Submitter<'a> {
+struct SubmitterHistory<'a> {
     person: &'a Principal,
     registry: &'a Batches,
     files: &'a DailyTotals,
     today: BusinessDate,
 }
 
-fn amount_of(candidate: &Instruction) -> u128 {
+fn instruction_amount(candidate: &Instruction) -> u128 {
     candidate.amount.unwrap_or_default().get()
 }
 
@@ -62,9 +62,9 @@ fn payment_days_within_year(
     days.take_while(move |day| day.get() < from.get().saturating_add(DAYS_PER_YEAR_MAX))
 }
 
-impl Submitter<'_> {
+impl SubmitterHistory<'_> {
     /// Returns the submitter's active instructions.
-    fn instructions(&self, ledger: LedgerCode) -> Vec<&Instruction> {
+    fn active_instructions(&self, ledger: LedgerCode) -> Vec<&Instruction> {
         let yesterday = BusinessDate::new(self.today.get().saturating_sub(1));
         let all = self.registry.standing_instructions().after("", Which::All);
         all.filter(|candidate| candidate.ledger == ledger && self.person.matches_name(&candidate.given_by))
@@ -73,22 +73,22 @@ impl Submitter<'_> {
     }
 
     /// Returns the total of the files and these instructions on a day.
-    fn total_on(&self, day: BusinessDate, ledger: LedgerCode, instructions: &[&Instruction]) -> u128 {
+    fn total_for_day(&self, day: BusinessDate, ledger: LedgerCode, instructions: &[&Instruction]) -> u128 {
         let files = self.files.total_for(self.person, day.get(), ledger.get(), DailyTotalKind::Paid);
         let paying = instructions.iter().filter(|candidate| candidate.falls_on(day));
-        paying.fold(files, |sum, candidate| sum.saturating_add(amount_of(candidate)))
+        paying.fold(files, |sum, candidate| sum.saturating_add(instruction_amount(candidate)))
     }
 
     /// Returns the highest daily total on any of an instruction's payment days, including the instruction
     /// itself.
     fn peak_daily_total(&self, candidate: &Instruction) -> u128 {
-        let others = self.instructions(candidate.ledger);
+        let others = self.active_instructions(candidate.ledger);
         let latest_start = others.iter().map(|other| other.first_on).fold(candidate.first_on, Ord::max);
         let days = [candidate.first_on, latest_start]
             .into_iter()
             .flat_map(|from| payment_days_within_year(candidate, from));
-        let peak = days.map(|day| self.total_on(day, candidate.ledger, &others)).max();
-        peak.unwrap_or(0).saturating_add(amount_of(candidate))
+        let peak = days.map(|day| self.total_for_day(day, candidate.ledger, &others)).max();
+        peak.unwrap_or(0).saturating_add(instruction_amount(candidate))
     }
 }
 
@@ -110,7 +110,7 @@ impl Directory {
         now: u64,
     ) -> Result<Option<SubmittedFile>, AccessDenial> {
         let requesters = RequesterAndApprover::parse(by);
-        let is_enforced = self.access.mode() == EnforcementMode::Closed
+        let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed
             && Behaviour::new(self.behaviour).enforces_daily_limits();
         let Some(principal) = requesters.requester.filter(|_| is_enforced) else { return Ok(None) };
         let permissions = self
@@ -120,14 +120,15 @@ impl Directory {
             .filter(|permissions| permissions.has_daily_limit());
         let Some(permissions) = permissions else { return Ok(None) };
         let (person, today) = (self.access.person_of(&principal), self.limit_day(now));
-        let submitter = Submitter { person, registry, files, today };
+        let submitter = SubmitterHistory { person, registry, files, today };
         match command {
             BatchOrder::Enter(file)
                 if !file.needs_release && !is_standing(file) && registry.get(file.key).is_none() =>
             {
                 // A file in several currencies has no meaningful total.
                 let amount = if file.ledger.is_zero() { u128::MAX } else { file.sum.get() };
-                let before = submitter.total_on(today, file.ledger, &submitter.instructions(file.ledger));
+                let before =
+                    submitter.total_for_day(today, file.ledger, &submitter.active_instructions(file.ledger));
                 file.needs_release =
                     needs_approval(permissions, file.ledger, amount, before.saturating_add(amount));
                 let (person, ledger) = (person.clone(), file.ledger.get());
@@ -142,7 +143,7 @@ impl Directory {
                 if needs_approval(
                     permissions,
                     candidate.ledger,
-                    amount_of(candidate),
+                    instruction_amount(candidate),
                     submitter.peak_daily_total(candidate),
                 ) {
                     let detail = DAILY_LIMIT_MESSAGE.to_owned();

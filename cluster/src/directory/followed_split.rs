@@ -31,9 +31,9 @@ pub(crate) enum SplitEvent {
 }
 
 impl SplitEvent {
-    pub(crate) fn of(change: &DirectoryChange) -> Option<Self> {
+    pub(crate) fn from_change(change: &DirectoryChange) -> Option<Self> {
         if let DirectoryChange::Asked { change, .. } = change {
-            return Self::of(change);
+            return Self::from_change(change);
         }
         if let DirectoryChange::Split { group, change } = change {
             return match *change {
@@ -104,10 +104,10 @@ impl Directory {
     /// On a standby: has the parent's nodes copy its ledger, which is at the followed entry `copy.at` from this site's own
     /// entry `own_index` on.
     pub(super) fn copy_followed_shard(&mut self, copy: SplitCopy, own_index: u64) -> Result<(), String> {
-        if self.shard(GroupId(copy.group)).is_some() {
+        if self.shard_entry(GroupId(copy.group)).is_some() {
             return Ok(());
         }
-        let nodes = self.shard(GroupId(copy.parent)).map(|parent| parent.wanted.clone());
+        let nodes = self.shard_entry(GroupId(copy.parent)).map(|parent| parent.wanted.clone());
         let split = self.shard_split.as_mut().filter(|split| split.shard.group == copy.group);
         let (Some(standby), Some(split), Some(nodes)) = (&mut self.standby, split, nodes) else {
             return Err(format!("this site is not following a split that creates shard {}", copy.group));
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
     use crate::directory::{NodeEntry, Standby};
 
-    fn cluster(nodes: std::ops::RangeInclusive<u64>) -> Directory {
+    fn sample_directory(nodes: std::ops::RangeInclusive<u64>) -> Directory {
         let entry =
             |node| NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") };
         let nodes = nodes.map(|node| (node, entry(node))).collect();
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_standby_on_other_nodes_ends_with_the_primarys_slots() {
-        let (mut primary, mut standby) = (cluster(1..=4), cluster(7..=9));
+        let (mut primary, mut standby) = (sample_directory(1..=4), sample_directory(7..=9));
         standby.standby = Some(Standby::from_backup(("north", "c0"), "archive".into(), ([(0, 1)].into(), 1)));
         let split = |group, change| DirectoryChange::Split { group, change };
         let log = [
@@ -167,7 +167,7 @@ mod tests {
         ];
         let mut undecided = Vec::new();
         for change in log {
-            let event = SplitEvent::of(&change);
+            let event = SplitEvent::from_change(&change);
             let _rejected = primary.apply_change(change);
             if let Some(SplitEvent::Copied(copy)) = event {
                 standby.copy_followed_shard(copy, 90).unwrap();

@@ -47,7 +47,7 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn initialise_at(
+    pub(super) fn initialise_at_version(
         &mut self,
         version: u16,
         nodes: BTreeMap<u64, NodeEntry>,

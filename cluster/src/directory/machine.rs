@@ -17,8 +17,8 @@ use fen_access::day_sums::DailyTotals;
 use fen_book::Timestamp;
 use fen_book::payment_files::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
-    Checkpoint, EntryBatch, LogPosition, MachineResponse, Members, Recipient, SnapshotMark, StateMachine,
-    StateSnapshot,
+    CheckpointProgress, EntryBatch, LogPosition, MachineResponse, Members, ResponseRecipient, SnapshotMark,
+    StateMachine, StateSnapshot,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use serde::{Deserialize, Serialize};
@@ -228,7 +228,7 @@ impl DirectoryMachine {
 
     /// Serialises the complete state for a backup, including the position at which the log continues. The
     /// bytes are identical while nothing changes.
-    pub(crate) fn snapshot(&self) -> Vec<u8> {
+    pub(crate) fn encode_for_backup(&self) -> Vec<u8> {
         self.encode_state(&SnapshotMark { position: self.applied, ..SnapshotMark::default() })
     }
 
@@ -274,7 +274,7 @@ impl DirectoryMachine {
             Ok(file) => {
                 let reply = self.apply_command(&command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
-                    file.add_to(&mut self.submitted);
+                    file.add_to_daily_totals(&mut self.submitted);
                 }
                 Ok(MachineResponse(Bytes::from(reply.encode())))
             }
@@ -282,7 +282,7 @@ impl DirectoryMachine {
         }
     }
 
-    fn change(&mut self, change: DirectoryChange) -> Result<(), String> {
+    fn apply_change_atomically(&mut self, change: DirectoryChange) -> Result<(), String> {
         // A rejected change leaves the state unmodified.
         let mut next = self.directory.clone();
         next.apply_change(change)?;
@@ -295,7 +295,7 @@ impl DirectoryMachine {
 pub(crate) struct DirectoryBackup(StoredDirectory);
 
 impl DirectoryBackup {
-    /// Parses the output of [`DirectoryMachine::snapshot`].
+    /// Parses the output of [`DirectoryMachine::encode_for_backup`].
     pub(crate) fn read(bytes: &[u8]) -> io::Result<Self> {
         parse_stored(bytes).map(Self)
     }
@@ -306,7 +306,7 @@ impl DirectoryBackup {
 
     /// Bootstraps the directory on these nodes. Slots, shards, products, business dates and payment files are
     /// preserved.
-    pub(crate) fn bootstrap(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
+    pub(crate) fn bootstrap_on_nodes(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
         self.0.directory = self.0.directory.with_new_nodes(nodes)?;
         Ok(self)
     }
@@ -329,14 +329,14 @@ impl DirectoryBackup {
     }
 
     /// Returns the state after applying these further log entries.
-    pub(crate) fn replay(self, log: &[(LogPosition, EntryBatch)]) -> io::Result<Self> {
+    pub(crate) fn replay_log(self, log: &[(LogPosition, EntryBatch)]) -> io::Result<Self> {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
         machine.load(&serde_json::to_vec(&self.0)?)?;
         for (log_position, entry_batch) in log {
-            machine.apply(*log_position, entry_batch, Recipient::Discard)?;
+            machine.apply(*log_position, entry_batch, ResponseRecipient::Discard)?;
         }
-        Self::read(&machine.snapshot())
+        Self::read(&machine.encode_for_backup())
     }
 
     /// Writes the state to a node's disk, so that the node starts from it as one of these replicas.
@@ -376,7 +376,7 @@ impl StateMachine for DirectoryMachine {
         &mut self,
         position: LogPosition,
         entry_batch: &EntryBatch,
-        _audience: Recipient,
+        _audience: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
         self.latest = self.latest.max(log_time_of(entry_batch));
         self.log_time.observe(self.latest);
@@ -395,7 +395,7 @@ impl StateMachine for DirectoryMachine {
             return Ok(response);
         }
         let rejected = self.directory.read_only_reason().filter(|_| change.is_followed());
-        match rejected.map_or_else(|| self.change(change), Err) {
+        match rejected.map_or_else(|| self.apply_change_atomically(change), Err) {
             Ok(()) => {
                 self.published.send_replace(Arc::new(self.directory.clone()));
                 Ok(MachineResponse::default())
@@ -404,11 +404,11 @@ impl StateMachine for DirectoryMachine {
         }
     }
 
-    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
+    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {
         let bytes = self.encode_state(&mark);
         self.write(&bytes)?;
         self.mark = mark.clone();
-        Ok(Checkpoint::Complete(StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) }))
+        Ok(CheckpointProgress::Complete(StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) }))
     }
 
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
@@ -450,11 +450,11 @@ mod tests {
         let (mut machine, changes) = DirectoryMachine::open(disk.clone(), Path::new("d")).unwrap();
         let position = LogPosition { term: 1, index: 1 };
         assert_eq!(
-            machine.apply(position, &bootstrap_entry(7), Recipient::Client).unwrap(),
+            machine.apply(position, &bootstrap_entry(7), ResponseRecipient::Client).unwrap(),
             MachineResponse::default()
         );
         assert_ne!(
-            machine.apply(position, &bootstrap_entry(2), Recipient::Client).unwrap(),
+            machine.apply(position, &bootstrap_entry(2), ResponseRecipient::Client).unwrap(),
             MachineResponse::default()
         );
         let directory = changes.borrow().clone();
@@ -467,7 +467,7 @@ mod tests {
             else {
                 panic!("a customer has a slot")
             };
-            *counts.entry(directory.shard_of(slot).unwrap()).or_insert(0) += 1;
+            *counts.entry(directory.shard_of_slot(slot).unwrap()).or_insert(0) += 1;
         }
         assert!(counts.len() == 7 && counts.values().all(|count| (800..1_200).contains(count)), "{counts:?}");
 
@@ -476,7 +476,7 @@ mod tests {
         let mut outcomes = Vec::new();
         for timestamp in [90, 20] {
             let response = machine
-                .apply(position, &registry_entry_batch(timestamp, &register), Recipient::Client)
+                .apply(position, &registry_entry_batch(timestamp, &register), ResponseRecipient::Client)
                 .unwrap();
             outcomes.push(BatchReply::decode(&response.0).unwrap().outcome);
         }
@@ -488,7 +488,8 @@ mod tests {
         for unknown_entry in
             [registry_entry_batch(1, b"?"), EntryBatch { timestamp: 1, body: Bytes::from_static(b"{}") }]
         {
-            let error = machine.apply(position, &unknown_entry, Recipient::Client).unwrap_err().to_string();
+            let error =
+                machine.apply(position, &unknown_entry, ResponseRecipient::Client).unwrap_err().to_string();
             assert!(error.contains("newer release"), "{error}");
         }
 
@@ -527,7 +528,7 @@ mod tests {
         timestamp: u64,
     ) -> Bytes {
         let entry_batch = registry_entry_batch_by(timestamp, timestamp, requester, &command.encode());
-        machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, Recipient::Client).unwrap().0
+        machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, ResponseRecipient::Client).unwrap().0
     }
 
     fn machine_with_submitter() -> DirectoryMachine {
@@ -571,7 +572,7 @@ mod tests {
         // After the first day-end, the business date applies regardless of the clock.
         machine.directory.closed_through = Some(40);
         assert_eq!(submit(&mut machine, 8, 300, next_day), running);
-        let stored = machine.snapshot();
+        let stored = machine.encode_for_backup();
         machine.load(&stored).unwrap();
         assert_eq!(submit(&mut machine, 9, 1, 3 * next_day), awaits_approval);
     }

@@ -108,7 +108,9 @@ impl Directory {
     }
 
     pub(super) fn finish_node_removal(&mut self, node: u64) -> Result<(), String> {
-        if !self.leaving.contains(&node) || self.groups().any(|shard| shard.holders.contains(&node)) {
+        if !self.leaving.contains(&node)
+            || self.all_shard_entries().any(|shard| shard.holders.contains(&node))
+        {
             return Err(format!("node {node} is not being removed, or still has a shard replica"));
         }
         self.leaving.remove(&node);

@@ -74,7 +74,7 @@ impl Directory {
     }
 
     /// Changes a node's addresses.
-    pub(super) fn readdress(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+    pub(super) fn change_node_addresses(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
         let is_taken = |other: &NodeEntry| {
             other.peer_address == entry.peer_address || other.client_address == entry.client_address
         };
@@ -100,13 +100,13 @@ mod tests {
     use super::*;
     use crate::directory::DirectoryChange;
 
-    fn entry(port: u64) -> NodeEntry {
+    fn sample_node_entry(port: u64) -> NodeEntry {
         NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) }
     }
 
     fn bootstrapped_directory(nodes: u64) -> Directory {
         let mut directory = Directory::default();
-        let nodes = (1..=nodes).map(|node| (node, entry(node * 10))).collect();
+        let nodes = (1..=nodes).map(|node| (node, sample_node_entry(node * 10))).collect();
         directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
         directory
     }
@@ -143,15 +143,19 @@ mod tests {
     #[test]
     fn node_changes_address_and_keeps_its_first_data_directory() {
         let mut directory = bootstrapped_directory(3);
-        directory.apply_change(DirectoryChange::Readdress { node: 2, entry: entry(70) }).unwrap();
-        assert_eq!(directory.nodes[&2], entry(70));
-        let taken = directory.clone().apply_change(DirectoryChange::Readdress { node: 2, entry: entry(10) });
+        directory.apply_change(DirectoryChange::Readdress { node: 2, entry: sample_node_entry(70) }).unwrap();
+        assert_eq!(directory.nodes[&2], sample_node_entry(70));
+        let taken = directory
+            .clone()
+            .apply_change(DirectoryChange::Readdress { node: 2, entry: sample_node_entry(10) });
         assert!(taken.unwrap_err().contains("node 1 already uses one"));
         for data_directory_id in [5, 6] {
             directory.apply_change(DirectoryChange::Identify { node: 2, folder: data_directory_id }).unwrap();
         }
         assert_eq!(directory.folders[&2], 5);
-        directory.apply_change(DirectoryChange::Replace { lost: 2, node: 9, entry: entry(90) }).unwrap();
+        directory
+            .apply_change(DirectoryChange::Replace { lost: 2, node: 9, entry: sample_node_entry(90) })
+            .unwrap();
         for group in [1, 2] {
             directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
         }

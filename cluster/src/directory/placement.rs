@@ -78,7 +78,7 @@ pub(crate) enum MovePurpose {
 }
 
 impl NodeState {
-    pub(crate) fn responds(self) -> bool {
+    pub(crate) fn is_responsive(self) -> bool {
         matches!(self, Self::Up | Self::Unfit)
     }
 
@@ -133,7 +133,7 @@ impl ClusterPlacement {
     }
 
     /// Returns up to `moves_max` moves, assuming that each succeeds and that nothing else changes.
-    pub(crate) fn plan(mut self, moves_max: usize) -> Vec<PlannedMove> {
+    pub(crate) fn plan_moves(mut self, moves_max: usize) -> Vec<PlannedMove> {
         let next = || self.next_move().inspect(|planned| self.apply(planned));
         std::iter::from_fn(next).take(moves_max).collect()
     }
@@ -142,7 +142,7 @@ impl ClusterPlacement {
     pub(crate) fn next_repair(&self, is_selected: impl Fn(u32) -> bool) -> Option<PlannedMove> {
         let has_quorum = |shard: &PlacedShard| self.responsive_replicas(shard) * 2 > shard.replicas.len();
         let is_source = |shard: &PlacedShard, node| {
-            self.state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
+            self.node_state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
         };
         let best = self
             .replica_options(is_source)
@@ -153,7 +153,8 @@ impl ClusterPlacement {
     /// Returns a responsive node that has no zone although others have one. Its failure domain is unknown, so
     /// replicas move only to replace lost ones.
     pub(crate) fn node_without_zone(&self) -> Option<u64> {
-        let unlabelled = self.nodes.iter().find(|(_, node)| node.zone.is_none() && node.state.responds());
+        let unlabelled =
+            self.nodes.iter().find(|(_, node)| node.zone.is_none() && node.state.is_responsive());
         unlabelled.map(|(id, _)| *id).filter(|_| self.has_zones())
     }
 
@@ -175,11 +176,11 @@ impl ClusterPlacement {
         counts
     }
 
-    fn state(&self, node: u64) -> NodeState {
+    fn node_state(&self, node: u64) -> NodeState {
         self.nodes.get(&node).map_or(NodeState::Down, |node| node.state)
     }
 
-    fn zone(&self, node: u64) -> Option<&str> {
+    fn node_zone(&self, node: u64) -> Option<&str> {
         self.nodes.get(&node)?.zone.as_deref()
     }
 
@@ -188,7 +189,7 @@ impl ClusterPlacement {
     }
 
     fn responsive_replicas(&self, shard: &PlacedShard) -> usize {
-        shard.replicas.iter().filter(|node| self.state(**node).responds()).count()
+        shard.replicas.iter().filter(|node| self.node_state(**node).is_responsive()).count()
     }
 
     fn next_replica_move(&self) -> Option<PlannedMove> {
@@ -221,9 +222,9 @@ impl ClusterPlacement {
         let sources = shards.flat_map(|shard| shard.replicas.iter().map(move |from| (shard, *from)));
         sources.filter(move |(shard, from)| is_source(shard, *from)).flat_map(move |(shard, from)| {
             let others = shard.replicas.iter().filter(|node| **node != from);
-            let other_zones: Vec<Option<&str>> = others.map(|node| self.zone(*node)).collect();
+            let other_zones: Vec<Option<&str>> = others.map(|node| self.node_zone(*node)).collect();
             let sharing = |zone: Option<&str>| other_zones.iter().filter(|other| **other == zone).count();
-            let (source_sharing, source_load) = (sharing(self.zone(from)), loads[&from]);
+            let (source_sharing, source_load) = (sharing(self.node_zone(from)), loads[&from]);
             let option = |(to, zone, target_load): &(u64, Option<&str>, usize)| {
                 let zone_gain = source_sharing.checked_sub(sharing(*zone))?;
                 let reason = if zone_gain > 0 { MovePurpose::Zones } else { MovePurpose::Replicas };
@@ -248,7 +249,7 @@ impl ClusterPlacement {
         for shard in self.shards.iter().filter(|shard| !shard.is_pinned) {
             let Some(from) = shard.leader else { continue };
             let targets =
-                shard.replicas.iter().filter(|to| **to != from && self.state(**to) == NodeState::Up);
+                shard.replicas.iter().filter(|to| **to != from && self.node_state(**to) == NodeState::Up);
             let transfer =
                 |to: &u64| PlannedMove { group: shard.group, from, to: *to, reason: MovePurpose::Leaders };
             transfers.entry(from).or_default().extend(targets.map(transfer));

@@ -28,7 +28,10 @@ impl Directory {
 
     /// Starts a split, in which a new shard takes over the upper half of an existing shard's slots.
     pub(super) fn add_shard(&mut self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), String> {
-        if self.groups().any(|shard| shard.group == group && shard.is_copy && shard.founders == nodes) {
+        if self
+            .all_shard_entries()
+            .any(|shard| shard.group == group && shard.is_copy && shard.founders == nodes)
+        {
             return Ok(());
         }
         if let Some(shard_split) = &self.shard_split {
@@ -52,7 +55,7 @@ impl Directory {
         if nodes.is_empty() || distinct.len() != nodes.len() || !nodes.iter().all(is_active) {
             return Err("a shard needs one or more distinct nodes of the cluster".to_owned());
         }
-        let slots = |shard: &&ShardEntry| self.slots_in(shard.group).count();
+        let slots = |shard: &&ShardEntry| self.slots_of_shard(shard.group).count();
         let parent = match from {
             0 => self.shards.iter().rev().max_by_key(slots).map_or(0, |shard| shard.group),
             from => from,
@@ -91,7 +94,7 @@ impl Directory {
 
     /// Returns the slots that a split takes from a shard: the upper half.
     pub(super) fn moving_slots(&self, parent: u32) -> Vec<u16> {
-        let mut slots: Vec<u16> = self.slots_in(parent).collect();
+        let mut slots: Vec<u16> = self.slots_of_shard(parent).collect();
         slots.split_off(slots.len().div_ceil(2))
     }
 

@@ -172,7 +172,7 @@ impl Directory {
     /// Returns the reason why this site rejects changes to the ledger, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
         if let Some(fence) = &self.fence {
-            return Some(fence.message());
+            return Some(fence.rejection_message());
         }
         let standby = self.standby.as_ref()?;
         Some(if standby.promoted_at.is_some() {
@@ -195,7 +195,9 @@ impl Directory {
         match change {
             SiteChange::Followed { .. } => Err("only a standby can apply replicated entries".to_owned()),
             SiteChange::CopyShard { copy, own_index } => self.copy_followed_shard(copy, own_index),
-            SiteChange::Promote { by, at, accept_data_loss } => self.promote(by, at, accept_data_loss),
+            SiteChange::Promote { by, at, accept_data_loss } => {
+                self.promote_standby(by, at, accept_data_loss)
+            }
             SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
                     self.term += 1;
@@ -219,8 +221,13 @@ impl Directory {
         }
     }
 
-    fn promote(&mut self, by: Option<Principal>, at: u64, accept_data_loss: bool) -> Result<(), String> {
-        let is_enforced = self.access.mode() == EnforcementMode::Closed;
+    fn promote_standby(
+        &mut self,
+        by: Option<Principal>,
+        at: u64,
+        accept_data_loss: bool,
+    ) -> Result<(), String> {
+        let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed;
         let standby = self.standby.as_mut().ok_or("this site is not a standby, so it cannot be promoted")?;
         if standby.is_promoted(accept_data_loss) {
             return Ok(());
@@ -256,7 +263,7 @@ impl Directory {
 }
 
 impl SiteFence {
-    pub(crate) fn message(&self) -> String {
+    pub(crate) fn rejection_message(&self) -> String {
         let successor =
             if self.site.is_empty() { "another site".to_owned() } else { format!("site {}", self.site) };
         format!("this site is fenced: {successor} takes its place, send requests there")
@@ -271,7 +278,7 @@ mod tests {
     use fen_access::access::AccessCommand;
     use fen_access::{AccessChange, Role, Scope};
 
-    fn standby() -> Directory {
+    fn sample_standby_directory() -> Directory {
         let entry = NodeEntry { peer_address: "h:1".into(), client_address: "h:2".into() };
         let mut directory = Directory::default();
         directory
@@ -284,7 +291,7 @@ mod tests {
 
     #[test]
     fn promotion_needs_two_users_only_when_grants_are_enforced() {
-        let mut open = standby();
+        let mut open = sample_standby_directory();
         assert!(open.read_only_reason().unwrap().contains("is a standby"));
         open.change_site(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
         assert!(open.read_only_reason().unwrap().contains("taking over"));
@@ -297,7 +304,7 @@ mod tests {
         assert_eq!((open.read_only_reason(), open.term), (None, 1));
         assert_eq!(open.takeover.as_ref().map(|takeover| takeover.at), Some(70));
 
-        let mut closed = standby();
+        let mut closed = sample_standby_directory();
         let principal = |name: &str| -> Principal { name.parse().unwrap() };
         let grant = |name: &str, role| AccessChange::Order {
             order: AccessCommand::Grant {
@@ -347,7 +354,7 @@ mod tests {
 
     #[test]
     fn fence_is_permanent_and_the_highest_term_wins() {
-        let mut directory = standby();
+        let mut directory = sample_standby_directory();
         let fence = |site: &str, term| SiteChange::Fence(SiteFence { site: site.into(), term });
         assert!(directory.change_site(fence("south", 1)).unwrap_err().contains("is a standby"));
         directory.standby = None;

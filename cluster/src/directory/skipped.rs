@@ -11,7 +11,7 @@
 
 use super::Directory;
 use crate::entry_batch::PackedCommand;
-use crate::shard::skipped::{FailedCommand, digest};
+use crate::shard::skipped::{FailedCommand, packed_command_digest};
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -44,7 +44,7 @@ pub struct ReportedCommandFailure {
 
 impl Directory {
     /// Returns the skipped commands in a shard's log.
-    pub fn skipped_in(&self, group: u32) -> Vec<FailedCommand> {
+    pub fn skipped_commands_of_shard(&self, group: u32) -> Vec<FailedCommand> {
         self.skip_list_of(group).cloned().collect()
     }
 
@@ -59,11 +59,11 @@ impl Directory {
     }
 
     /// Returns whether a shard's replicas are known to fail on this command.
-    pub(crate) fn fails_at(&self, group: GroupId, packed: &PackedCommand) -> bool {
+    pub(crate) fn is_known_to_fail(&self, group: GroupId, packed: &PackedCommand) -> bool {
         if !self.has_skipped_commands(group) {
             return false;
         }
-        let command_digest = digest(packed);
+        let command_digest = packed_command_digest(packed);
         self.skip_list_of(group.0).any(|listed| listed.matches_digest(&command_digest))
     }
 
@@ -74,9 +74,9 @@ impl Directory {
         node: u64,
         failed: FailedCommand,
     ) -> Result<(), String> {
-        let shard = self.shard(GroupId(group)).ok_or_else(|| format!("there is no shard {group}"))?;
+        let shard = self.shard_entry(GroupId(group)).ok_or_else(|| format!("there is no shard {group}"))?;
         let voters: BTreeSet<u64> = shard.wanted.iter().copied().collect();
-        if self.skipped_in(group).iter().any(|listed| listed.is_same_failure(&failed)) {
+        if self.skipped_commands_of_shard(group).iter().any(|listed| listed.is_same_failure(&failed)) {
             return Ok(());
         }
         let existing =
@@ -127,7 +127,7 @@ mod tests {
         directory
     }
 
-    fn failed(reason: &str) -> FailedCommand {
+    fn sample_failed_command(reason: &str) -> FailedCommand {
         FailedCommand {
             entry: 8,
             command: 1,
@@ -142,17 +142,17 @@ mod tests {
     fn command_is_skipped_once_a_quorum_reports_the_same_failure() {
         let mut directory = bootstrapped_directory();
         let mut report = |node, reason| {
-            let failed = Box::new(failed(reason));
+            let failed = Box::new(sample_failed_command(reason));
             directory.apply_change(DirectoryChange::CommandFailed { group: 2, node, failed }).unwrap();
-            directory.skipped_in(2).len()
+            directory.skipped_commands_of_shard(2).len()
         };
         assert_eq!(report(1, "a sum"), 0, "one report is not a quorum");
         assert_eq!(report(1, "a sum"), 0, "a repeated report counts once");
         assert_eq!(report(2, "another sum"), 0, "different failures are not a quorum");
         assert_eq!(report(3, "a sum"), 1);
         assert_eq!(report(2, "a sum"), 1, "listed once");
-        assert_eq!((directory.skipped_in(1).len(), directory.failures.len()), (0, 0));
+        assert_eq!((directory.skipped_commands_of_shard(1).len(), directory.failures.len()), (0, 0));
         directory.reset_for_restore();
-        assert_eq!((directory.skipped_in(2).len(), directory.passed_over.len()), (0, 1));
+        assert_eq!((directory.skipped_commands_of_shard(2).len(), directory.passed_over.len()), (0, 1));
     }
 }

@@ -107,7 +107,7 @@ mod tests {
         assert!(!cancelled.shard_split.as_ref().unwrap().is_whole);
         cancelled.finish_split(2);
         cancelled.change_split(2, SplitChange::Cancel).expect("a retry succeeds");
-        assert_eq!((cancelled.groups().count(), cancelled.next_shard()), (1, 3));
+        assert_eq!((cancelled.all_shard_entries().count(), cancelled.next_shard()), (1, 3));
 
         let mut whole = directory_during_split();
         whole.apply_change(DirectoryChange::ReplicasReady { group: 2 }).unwrap();

@@ -12,7 +12,7 @@ use crate::command_subjects::{is_standing, payment_file_operation};
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
-use crate::node::access::{forbidden, known_grants_version};
+use crate::node::access::{forbidden_error, known_grants_version};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
@@ -39,17 +39,21 @@ pub(super) fn may_merge(directory: &Directory, caller: &Caller) -> bool {
 impl Gateway {
     /// Runs `work` on behalf of a principal, as if a certificate had authenticated them. For in-process
     /// callers.
-    pub async fn on_behalf_of<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
+    pub async fn run_as_principal<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
         Arc::new(Caller::in_process(principal, known_grants_version(&self.context.router.directory())))
-            .scope(work)
+            .run_in_scope(work)
             .await
     }
 
     /// Authorises an operation whose permission does not depend on the request's content.
-    pub(crate) fn authorize(&self, caller: &Caller, operation: Operation) -> Result<(), ServeError> {
+    pub(crate) fn authorize_operation(
+        &self,
+        caller: &Caller,
+        operation: Operation,
+    ) -> Result<(), ServeError> {
         caller.record_operation(operation, String::new);
         let directory = self.context.router.directory();
-        let mode = directory.access.mode();
+        let mode = directory.access.enforcement_mode();
         if mode == EnforcementMode::Open || caller.is_approved {
             return Ok(());
         }
@@ -72,15 +76,15 @@ impl Gateway {
                 }
             });
         caller.record_authorisation(directory.access.grants_version(), None);
-        self.enforce(caller, mode, decision)
+        self.enforce_access_decision(caller, mode, decision)
     }
 
     /// Authorises an operation for the current task's caller, if the request came from outside.
     pub(super) fn authorize_current(&self, operation: Operation) -> Result<(), ServeError> {
-        Caller::current().map_or(Ok(()), |caller| self.authorize(&caller, operation))
+        Caller::current().map_or(Ok(()), |caller| self.authorize_operation(&caller, operation))
     }
 
-    fn enforce(
+    fn enforce_access_decision(
         &self,
         caller: &Caller,
         mode: EnforcementMode,
@@ -94,7 +98,7 @@ impl Gateway {
         }
         caller.record_rejection(message.clone());
         let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-        Err(if needs_approval { ServeError::NeedsApproval(message) } else { forbidden(message) })
+        Err(if needs_approval { ServeError::NeedsApproval(message) } else { forbidden_error(message) })
     }
 
     /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
@@ -105,23 +109,23 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current() else { return Ok(()) };
-        let operation = content.operation();
+        let operation = content.access_operation();
         let directory = self.context.router.directory();
-        let mode = directory.access.mode();
+        let mode = directory.access.enforcement_mode();
         if mode == EnforcementMode::Open || caller.is_approved {
             caller.record_operation(operation, String::new);
             return Ok(());
         }
         if caller.is_merged && !may_merge(&directory, &caller) {
-            return Err(forbidden(MERGED_BATCH_REJECTION));
+            return Err(forbidden_error(MERGED_BATCH_REJECTION));
         }
         // Transfers by programs are only recorded in the ledger; those by people are also described in the
         // audit stream.
         let is_person =
             caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_described = operation != Operation::CreateTransfers || is_person;
-        let description = if is_described && caller.details().operation.is_none() {
-            self.describe(&content, call).await
+        let description = if is_described && caller.lock_audit_details().operation.is_none() {
+            self.describe_command(&content, call).await
         } else {
             String::new()
         };
@@ -144,7 +148,10 @@ impl Gateway {
                 decision
             }
             (principal, revealed) => content
-                .authorise(&GatewayFacts::of(&directory).authoriser(principal.as_ref(), ApprovalRole::Maker))
+                .authorise(
+                    &GatewayFacts::from_directory(&directory)
+                        .authoriser_for(principal.as_ref(), ApprovalRole::Maker),
+                )
                 .and(revealed.map_or(Ok(()), Err)),
         };
         let grants = directory.access.grants_version();
@@ -156,7 +163,7 @@ impl Gateway {
             return Ok(());
         }
         caller.record_authorisation(grants, None);
-        self.enforce(&caller, mode, decision)
+        self.enforce_access_decision(&caller, mode, decision)
     }
 
     /// Authorises and executes a command. Facts that only the ledger knows, such as a loan's owner or the
@@ -197,23 +204,25 @@ impl Gateway {
         // No single caller would receive the proposal's id, and approving it would post the transfers of all
         // of them.
         if caller.as_ref().is_some_and(|caller| caller.is_merged) {
-            return Err(forbidden(MERGED_BATCH_REJECTION));
+            return Err(forbidden_error(MERGED_BATCH_REJECTION));
         }
-        let principal =
-            caller.as_ref().and_then(|caller| caller.principal.clone()).ok_or_else(|| forbidden(reason))?;
+        let principal = caller
+            .as_ref()
+            .and_then(|caller| caller.principal.clone())
+            .ok_or_else(|| forbidden_error(reason))?;
         let directory = self.context.router.directory();
         if let Some(permissions) = directory.access.permission_table().get(&principal)
             && let Some(scope) = self.find_out_of_scope(content, permissions, call).await?
         {
-            return Err(forbidden(AccessDenial::OutOfScope {
+            return Err(forbidden_error(AccessDenial::OutOfScope {
                 principal,
-                operation: content.operation(),
+                operation: content.access_operation(),
                 subject: scope,
             }));
         }
-        let stored = serde_json::to_string(&content.proposed_command()).map_err(forbidden)?;
+        let stored = serde_json::to_string(&content.proposed_command()).map_err(forbidden_error)?;
         let text = Box::pin(self.describe_proposal(content, call)).await;
-        let proposal = Proposal::new(content.operation(), text, stored, principal, self.now_ms());
+        let proposal = Proposal::new(content.access_operation(), text, stored, principal, self.now_ms());
         let directory = self.context.router.directory();
         let approver =
             directory.access.proposals().approver_of_duplicate(&proposal).filter(|_| content.is_idempotent());
@@ -221,7 +230,7 @@ impl Gateway {
             return Ok(approver.clone());
         }
         self.propose_for_approval(caller.as_deref(), reason, proposal, call).await?;
-        Err(forbidden(reason))
+        Err(forbidden_error(reason))
     }
 
     pub(super) fn now_ms(&self) -> u64 {
@@ -253,7 +262,8 @@ impl Gateway {
     pub(super) async fn check_grants_unchanged(&self, call: &CallContext) -> Result<(), ServeError> {
         let router = &self.context.router;
         let recorded = Caller::current().and_then(|caller| caller.logged_identity());
-        let Some(recorded) = recorded.filter(|_| router.directory().access.mode() == EnforcementMode::Closed)
+        let Some(recorded) =
+            recorded.filter(|_| router.directory().access.enforcement_mode() == EnforcementMode::Closed)
         else {
             return Ok(());
         };
@@ -313,7 +323,7 @@ impl Gateway {
         self.authorize_current(payment_file_operation(&command))?;
         let directory = self.context.router.directory();
         let (Some(caller), EnforcementMode::Watched | EnforcementMode::Closed) =
-            (Caller::current(), directory.access.mode())
+            (Caller::current(), directory.access.enforcement_mode())
         else {
             return Ok(command);
         };
@@ -333,13 +343,13 @@ impl Gateway {
         let person = directory.access.person_of(principal);
         let is_own_name =
             actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
-        let mode = directory.access.mode();
+        let mode = directory.access.enforcement_mode();
         if !is_own_name {
             let message =
                 format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
             if mode == EnforcementMode::Closed {
                 caller.record_rejection(message.clone());
-                return Err(forbidden(message));
+                return Err(forbidden_error(message));
             }
             self.context.access.warn_unenforced_rejection(&caller, &message);
         } else if mode == EnforcementMode::Closed {

@@ -66,8 +66,9 @@ impl PresentedCredential {
                 None
             })
         };
-        certificate
-            .map_or(Self::NoCertificate, |der| Self::Certificate(principal_of(der), CertificateId::of(der)))
+        certificate.map_or(Self::NoCertificate, |der| {
+            Self::Certificate(principal_of(der), CertificateId::from_der(der))
+        })
     }
 }
 
@@ -88,13 +89,14 @@ impl From<&str> for AuthError {
 /// Authenticates the caller by token if there is one, otherwise by certificate. Revoking a certificate ends
 /// everything derived from it: logins, links and console requests on its holder's behalf. The listener closes
 /// the connection itself.
-pub(crate) fn authenticate(
+pub(crate) fn authenticate_caller(
     context: &NodeContext,
     peer: Option<&ClientPeer>,
     headers: &HeaderMap,
 ) -> Result<Caller, AuthError> {
     let from = peer.map(|peer| peer.from);
-    if let (Some(issuer), Some(authorization)) = (context.access.issuer(), headers.get(header::AUTHORIZATION))
+    if let (Some(issuer), Some(authorization)) =
+        (context.access.token_validator(), headers.get(header::AUTHORIZATION))
     {
         let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
@@ -107,7 +109,7 @@ pub(crate) fn authenticate(
     }
     let from_certificate =
         |principal: &Option<Principal>, certificate: &Option<CertificateId>, auth_method| {
-            let credentials = context.health.credentials();
+            let credentials = context.health.tls_credentials();
             let is_revoked =
                 |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
             if certificate.as_ref().is_some_and(is_revoked) {
@@ -157,7 +159,7 @@ fn rejection_response(headers: &HeaderMap, status: StatusCode, reason: &str) -> 
         response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
         return response;
     }
-    let mut response = rest::error(status, "", reason);
+    let mut response = rest::error_response_for_status(status, "", reason);
     if status == StatusCode::UNAUTHORIZED {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
     }
@@ -172,15 +174,15 @@ pub(crate) async fn authorise_and_forward_call(
 ) -> Response {
     let context = gateway.context();
     let (control, directory) = (&context.access, context.router.directory());
-    let mode = directory.access.mode();
+    let mode = directory.access.enforcement_mode();
     let headers = request.headers();
     let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let (named_call, call) = call_operations::classify(request.method(), request.uri().path(), matched);
+    let (named_call, call) = call_operations::classify_call(request.method(), request.uri().path(), matched);
     let call = call.to_owned();
-    let mut authenticated = authenticate(&context, request.extensions().get(), headers);
+    let mut authenticated = authenticate_caller(&context, request.extensions().get(), headers);
     if authenticated.as_ref().is_err_and(|error| error.key_is_unknown) {
         control.refresh_keys().await;
-        authenticated = authenticate(&context, request.extensions().get(), headers);
+        authenticated = authenticate_caller(&context, request.extensions().get(), headers);
     }
     let caller = match authenticated {
         Ok(caller) => {
@@ -197,7 +199,7 @@ pub(crate) async fn authorise_and_forward_call(
         }
     };
     let decision = match named_call {
-        CallAccess::Operation(operation) => gateway.authorize(&caller, operation),
+        CallAccess::Operation(operation) => gateway.authorize_operation(&caller, operation),
         CallAccess::Unknown if mode == EnforcementMode::Closed => {
             return rest::not_found(headers.clone()).await;
         }
@@ -206,7 +208,7 @@ pub(crate) async fn authorise_and_forward_call(
     let decision = decision.map_err(|error| error.to_string());
     let mut response =
         match decision.and_then(|()| sites::rejection_reason(&context, &call).map_or(Ok(()), Err)) {
-            Ok(()) => caller.clone().scope(next.run(request)).await,
+            Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
             Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
         };
     sites::add_staleness(&context, &mut response);
@@ -218,7 +220,7 @@ pub(crate) async fn authorise_and_forward_call(
     }
     control.audit_call(&caller, mode, call, call_outcome_label(&response));
     if let Some(rejection) = control.rejection_event(&caller) {
-        context.router.recent_activity().record(EventKind::Refusal, rejection);
+        context.router.recent_activity().record_event(EventKind::Refusal, rejection);
     }
     response
 }

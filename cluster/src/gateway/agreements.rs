@@ -32,7 +32,7 @@ fn deposit_product_key(id: u128) -> String {
     format!("deposit/{id}")
 }
 
-fn result_of(status: Status) -> wire::Result {
+fn status_to_wire_result(status: Status) -> wire::Result {
     wire::Result { timestamp: 0, status: u32::from(status.number()), name: status.name().to_owned() }
 }
 
@@ -46,9 +46,9 @@ fn without_rejected<T>(rejections: &RejectionsByIndex, operations: Vec<T>) -> Ve
 }
 
 /// Inserts the rejections into the shards' results at their original indexes.
-fn with_rejections(rejections: RejectionsByIndex, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
+fn insert_rejections(rejections: RejectionsByIndex, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
     for (index, status) in rejections {
-        results.insert(index, result_of(status));
+        results.insert(index, status_to_wire_result(status));
     }
     results
 }
@@ -82,7 +82,7 @@ impl Gateway {
         };
         let directory = self.directory_supporting(required, call).await?;
         if let Some(status) = product.first_contradiction() {
-            return Ok(result_of(status));
+            return Ok(status_to_wire_result(status));
         }
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
         let (id, ledger) = (deposit_product_key(product.id), product.ledger.get());
@@ -93,16 +93,16 @@ impl Gateway {
         let is_known = existing == Some(&entry);
         match existing {
             Some(existing) if existing.ledger != entry.ledger => {
-                return Ok(result_of(Status::LedgerMustNotChange));
+                return Ok(status_to_wire_result(Status::LedgerMustNotChange));
             }
             None if self.any_account_exists(accounts, call).await? => {
-                return Ok(result_of(Status::ControlAccountExists));
+                return Ok(status_to_wire_result(Status::ControlAccountExists));
             }
             Some(_) | None => {}
         }
         self.register_product(&entry, (!is_known).then_some(CommandContent::DepositProduct(product)), call)
             .await?;
-        Ok(result_of(if is_known { Status::Exists } else { Status::Created }))
+        Ok(status_to_wire_result(if is_known { Status::Exists } else { Status::Created }))
     }
 
     /// Applies agreement operations, each on its account's shard.
@@ -160,7 +160,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         if let Some(status) = self.check_parties(operation, call).await? {
-            return Ok(result_of(Status::Microfinance(status)));
+            return Ok(status_to_wire_result(Status::Microfinance(status)));
         }
         let mut results = self.apply_authorized_agreements(directory, vec![operation.clone()], call).await?;
         let result = results.pop().ok_or_else(malformed_response)?;
@@ -191,7 +191,7 @@ impl Gateway {
                 call,
             ))
             .await?;
-            return Ok(with_rejections(rejections, results));
+            return Ok(insert_rejections(rejections, results));
         }
         let opens =
             |operation: &&AgreementOrder| matches!(operation.act, AgreementAction::OpenDeposit { .. });
@@ -204,7 +204,7 @@ impl Gateway {
             // even if the debtor differs.
             let existing_account =
                 confirmed_receivable(&operation).and_then(|id| confirmed.get(&id).copied());
-            Ok((shard_of(directory, existing_account.unwrap_or(operation.account_id))?, operation))
+            Ok((shard_for_agreement(directory, existing_account.unwrap_or(operation.account_id))?, operation))
         };
         let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
         let has_claims =
@@ -259,11 +259,12 @@ impl Gateway {
             let decisions: Vec<AgreementOrder> = run.iter().map(DecidedLoan::recorded).collect();
             let operations: Vec<LoanOrder> = run.iter().map(|loan| loan.order.clone()).collect();
             let mut rejections = self.duplicate_decisions(directory, &decisions, call).await?;
-            let shards = self.shards_for(&operations, call).await?;
+            let shards = self.check_and_route_loan_orders(&operations, call).await?;
             for (index, (group, decision)) in shards.iter().zip(decisions).enumerate() {
                 // The loan exists on another customer's shard, which must not store this customer's decision.
                 if !rejections.contains_key(&index)
-                    && shard_of(directory, decision.account_id).is_ok_and(|applicant| applicant != *group)
+                    && shard_for_agreement(directory, decision.account_id)
+                        .is_ok_and(|applicant| applicant != *group)
                 {
                     self.apply_authorized_agreements(directory, vec![decision], call).await?;
                     rejections.insert(index, Status::Loan(LoanStatus::LoanHasDifferentAccount));
@@ -272,7 +273,7 @@ impl Gateway {
             let routed = without_rejected(&rejections, shards.into_iter().zip(run.iter().cloned()).collect());
             let encode = |loans| AgreementCommand::Lend(loans).encode();
             let applied = self.submit_orders(routed, kind::AGREEMENTS, encode, call).await?;
-            results.extend(with_rejections(rejections, applied));
+            results.extend(insert_rejections(rejections, applied));
         }
         Ok(results)
     }
@@ -300,7 +301,7 @@ impl Gateway {
                 self.locate_owning_shards(directory, IdKind::Decision, wanted, &call.leaders_only()).await?;
             for (position, id) in indexes.into_iter().zip(&ids) {
                 if let Some(holder) = shards.get(id)
-                    && *holder != shard_of(directory, operations[position].account_id)?
+                    && *holder != shard_for_agreement(directory, operations[position].account_id)?
                 {
                     rejections.insert(position, Status::ExistsWithDifferentDecision);
                 }
@@ -315,7 +316,7 @@ impl Gateway {
             let holders: Vec<GroupId> =
                 found.iter().filter(|(_, part)| has_decision(part)).map(|(group, _)| *group).collect();
             if !holders.is_empty()
-                && !holders.contains(&shard_of(directory, operations[position].account_id)?)
+                && !holders.contains(&shard_for_agreement(directory, operations[position].account_id)?)
             {
                 rejections.insert(position, Status::ExistsWithDifferentDecision);
             }
@@ -350,10 +351,10 @@ impl Gateway {
     }
 }
 
-fn shard_of(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
+fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
     let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
     match home(account) {
-        Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_bootstrapped),
+        Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped),
         Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::Rejected(format!(
             "account_id: {account} is an internal bank account with a part on every shard: \
              agreements require a customer account"

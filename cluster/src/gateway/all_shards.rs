@@ -33,7 +33,7 @@ impl Gateway {
         }
         if !call.allows_replica_reads {
             let query = PeerRequest::Read(query.clone());
-            return Ok(self.context.router.request(group, &query, call.deadline).await?.bytes);
+            return Ok(self.context.router.request_from_leader(group, &query, call.deadline).await?.bytes);
         }
         let (bytes, age_ms) = self.context.router.stale_read(group, query, call.deadline).await?;
         call.record_age(age_ms);
@@ -41,7 +41,7 @@ impl Gateway {
     }
 
     /// Prepares the same read for each of the shards.
-    fn reads_of<'a>(
+    fn prepare_shard_reads<'a>(
         &'a self,
         shards: &[GroupId],
         query: &'a ShardQuery,
@@ -59,13 +59,14 @@ impl Gateway {
         query: &ShardQuery,
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
-        let (shards, reads): (Vec<GroupId>, Vec<_>) = self.reads_of(&shards, query, call).into_iter().unzip();
+        let (shards, reads): (Vec<GroupId>, Vec<_>) =
+            self.prepare_shard_reads(&shards, query, call).into_iter().unzip();
         let responses = require_all_parts(join_all(reads).await)?;
         Ok(shards.into_iter().zip(responses).collect())
     }
 
     /// Sends the same query to all shards concurrently.
-    pub(super) fn query_all<'a>(
+    pub(super) fn query_all_shards<'a>(
         &'a self,
         query: &'a ShardQuery,
         call: &'a CallContext,
@@ -80,7 +81,7 @@ impl Gateway {
         is_certain: IsResultDetermined<'_>,
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
-        let reads = self.reads_of(&self.home_shards(u128::MAX)?, query, call);
+        let reads = self.prepare_shard_reads(&self.home_shards(u128::MAX)?, query, call);
         self.context.router.gather_shard_reads(reads, is_certain).await
     }
 
@@ -96,7 +97,7 @@ impl Gateway {
             let mut responses = ShardResponses::new();
             if shards.len() > 1 {
                 let mut reads = Vec::with_capacity(shards.len());
-                for read in self.reads_of(&shards, query, call) {
+                for read in self.prepare_shard_reads(&shards, query, call) {
                     reads.push(self.context.router.unless_down(read));
                 }
                 let results = join_all(reads).await;
@@ -114,7 +115,7 @@ impl Gateway {
         query: &ShardQuery,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, M)>, ServeError> {
-        let responses = self.query_all(query, call).await?.into_iter();
+        let responses = self.query_all_shards(query, call).await?.into_iter();
         responses
             .map(|(group, response)| {
                 Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
@@ -132,7 +133,7 @@ impl Gateway {
         for (index, id) in ids.ids.iter().enumerate() {
             match home::home(AccountId::new(records::wide(Some(*id)))) {
                 Home::Slot(slot) => {
-                    let group = directory.shard_of(slot).ok_or_else(not_bootstrapped)?;
+                    let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped)?;
                     indexes.entry(group).or_default().push(index);
                 }
                 Home::Everywhere => {
@@ -186,7 +187,7 @@ impl Gateway {
             }
         }
         if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
-            let is_in_scope = |account: &wire::Account| scope.allows(account.ledger, 0);
+            let is_in_scope = |account: &wire::Account| scope.allows_ledger_and_product(account.ledger, 0);
             for found in &mut found {
                 found.account = found.account.take().filter(is_in_scope);
             }
@@ -220,7 +221,7 @@ impl Gateway {
         self.use_payer_ids(ids, &mut found, call).await?;
         if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
             let is_out_of_scope = |found: &&mut wire::Position| {
-                found.account.is_some_and(|account| !scope.allows(account.ledger, 0))
+                found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
             };
             found.iter_mut().filter(is_out_of_scope).for_each(|found| *found = wire::Position::default());
         }
@@ -341,7 +342,7 @@ impl Gateway {
             let (id, bank) = (TransferId::new(records::wide(Some(*id))), AccountId::new(u128::MAX - 1));
             let transfer =
                 Transfer { id, debit_account_id: bank, credit_account_id: bank, ..Transfer::default() };
-            home::owning_slot(&transfer).and_then(|slot| directory.shard_of(slot))
+            home::owning_slot(&transfer).and_then(|slot| directory.shard_of_slot(slot))
         };
         let shards: Option<BTreeSet<GroupId>> =
             if call.wants_internal { ids.ids.iter().map(internal_shard).collect() } else { None };
@@ -369,13 +370,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::LoanDocuments, ServeError> {
         let ids = ids.ids.into_iter().map(|id| records::wide(Some(id))).collect();
-        let found = self.report(&Report::Loans(ids), call).await?.into_iter();
+        let found = self.run_visible_report(&Report::Loans(ids), call).await?.into_iter();
         let message = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
         Ok(wire::LoanDocuments { found: found.map(message).collect() })
     }
 
     /// Returns the loans and credit lines of the given accounts.
-    pub(super) async fn loans_of(
+    pub(super) async fn loans_of_accounts(
         &self,
         accounts: &wire::Ids,
         call: &CallContext,
@@ -456,7 +457,7 @@ impl Gateway {
             }
         }
         if let Some(scope) = self.read_scope(Operation::ReadSums) {
-            ledgers.retain(|ledger, _| scope.allows(*ledger, 0));
+            ledgers.retain(|ledger, _| scope.allows_ledger_and_product(*ledger, 0));
         }
         let ledgers = ledgers.into_values().map(|parts| sum_totals(&parts));
         Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })
@@ -466,7 +467,7 @@ impl Gateway {
     pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.context.router.directory();
         let shards: Vec<GroupId> = match home::home(AccountId::new(account)) {
-            Home::Slot(slot) => directory.shard_of(slot).into_iter().collect(),
+            Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
             Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
             // No account has such an id, which any shard can confirm.
             Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
@@ -519,7 +520,7 @@ impl Gateway {
     }
 
     /// Returns an account's balances after each entry, or nothing if the caller's grants do not cover it.
-    pub(super) async fn balances(
+    pub(super) async fn read_balance_history(
         &self,
         filter: wire::AccountFilter,
         call: &CallContext,

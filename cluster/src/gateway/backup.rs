@@ -78,7 +78,7 @@ impl Gateway {
         let (reply, cuts) = self.take_snapshot(call.deadline).await?;
         let Some(imbalance) = self.compare_cuts(&cuts, call).await? else { return Ok(reply) };
         #[cfg(feature = "planted")]
-        if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::InconsistentBackup) {
+        if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::InconsistentBackup) {
             return Ok(reply);
         }
         let findings = clearing_check::describe_imbalances(&imbalance);
@@ -154,7 +154,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         let shards = directory.shards.iter().map(|shard| GroupId(shard.group));
         // Every shard gets the request even if another fails, so that none stays paused.
-        let requests = shards.map(|shard| self.context.router.request(shard, &query, deadline));
+        let requests = shards.map(|shard| self.context.router.request_from_leader(shard, &query, deadline));
         join_all(requests).await.into_iter().collect()
     }
 

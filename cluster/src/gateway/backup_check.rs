@@ -34,7 +34,8 @@ pub async fn open_in_memory(
     let mut shards = Vec::new();
     for part in &snapshot.parts {
         let reader = ChunkReader { gateway, snapshot: snapshot.picture, part: *part };
-        let contents = SnapshotContents::decode(Bytes::from(reader.read_all(What::ContentsFrom).await?));
+        let contents =
+            SnapshotContents::decode(Bytes::from(reader.read_all_chunks(What::ContentsFrom).await?));
         let contents = contents.ok_or("cannot read the snapshot's table of contents")?;
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
@@ -46,7 +47,7 @@ pub async fn open_in_memory(
         for segment in &contents.segments {
             let number = segment.number;
             let selector = move |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
-            segments.push(reader.read_all(selector).await?);
+            segments.push(reader.read_all_chunks(selector).await?);
         }
         let books = restore_shard(part.group, behaviour_max, &contents, &pages, &segments);
         shards.push(books.map_err(|error| error.to_string())?);
@@ -83,7 +84,7 @@ impl ChunkReader<'_> {
         response.map(tonic::Response::into_inner).map_err(|status| status.to_string())
     }
 
-    async fn read_all(&self, selector: impl Fn(u64) -> What + Send + Sync) -> Result<Vec<u8>, String> {
+    async fn read_all_chunks(&self, selector: impl Fn(u64) -> What + Send + Sync) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
         loop {
             let next = self.read_chunk(selector(bytes.len() as u64)).await?;
@@ -103,14 +104,14 @@ fn restore_shard(
     segments: &[Vec<u8>],
 ) -> io::Result<ShardLedger> {
     let shard_folder = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("trial"))?;
-    let (mut store, journal) = (shard_folder.open_checkpoint_store()?, shard_folder.journal()?);
+    let (mut store, journal) = (shard_folder.open_checkpoint_store()?, shard_folder.open_journal()?);
     for (segment, bytes) in contents.segments.iter().zip(segments) {
         let installed = journal.install_segment(segment.number, &segment.hash, bytes);
         installed.map_err(io::Error::other)?;
     }
-    let mut draft = store.draft().map_err(io::Error::other)?;
+    let mut draft = store.begin_draft().map_err(io::Error::other)?;
     for (page, bytes) in contents.pages.iter().zip(pages.chunks_exact(PAGE_BYTES)) {
-        draft.put(page.id, bytes).map_err(io::Error::other)?;
+        draft.put_page(page.id, bytes).map_err(io::Error::other)?;
     }
     draft.finish(&contents.header).map_err(io::Error::other)?;
     restore_ledger(group, behaviour_max, &shard_folder.open_checkpoint_store()?, &Arc::new(journal))

@@ -5,7 +5,7 @@ use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped, to_grpc_status};
 use crate::command_subjects::{is_standing, needs_approval, payment_file_operation};
 use crate::error::ServeError;
-use crate::node::access::{forbidden, record_rejection};
+use crate::node::access::{forbidden_error, record_rejection};
 use crate::peer_request::{self, PeerRequest, RemittanceTextsRequest, ShardQuery};
 use crate::shard::books::parse_rejection;
 use crate::shard::caller::Caller;
@@ -33,7 +33,7 @@ enum FileVisibility {
 }
 
 impl FileVisibility {
-    fn filter(&self, entry: wire::BatchEntry) -> Option<wire::BatchEntry> {
+    fn filter_entry(&self, entry: wire::BatchEntry) -> Option<wire::BatchEntry> {
         let file = entry.file.as_ref()?;
         match self {
             Self::All => Some(entry),
@@ -99,7 +99,7 @@ async_service! {
 
         async fn moved(&self, request: Request<wire::MovedQuery>) -> RpcReply<wire::MovedReply> {
             let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.moved_by(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+            Ok(Response::new(self.read_loan_event_amounts(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
         async fn keep_texts(&self, request: Request<wire::TextsPiece>) -> RpcReply<wire::TextsNodes> {
@@ -155,7 +155,7 @@ impl Gateway {
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let permissions = principal.and_then(|principal| directory.access.permission_table().get(principal));
         let (Some(principal), Some(permissions), EnforcementMode::Closed) =
-            (principal, permissions, directory.access.mode())
+            (principal, permissions, directory.access.enforcement_mode())
         else {
             return Ok(command);
         };
@@ -173,7 +173,7 @@ impl Gateway {
             BatchOrder::Instruct(instruction)
                 if exceeds_limit(instruction.ledger, instruction.amount.unwrap_or_default()) =>
             {
-                return Err(forbidden(format!(
+                return Err(forbidden_error(format!(
                     "{}: the amount exceeds the limit of {principal}: submit it each time as a \
                      payment file, for maker-checker approval",
                     Operation::Instruct.name()
@@ -261,7 +261,7 @@ impl Gateway {
     fn has_role_for(&self, operation: Operation) -> bool {
         let directory = self.context.router.directory();
         let principal = Caller::current().and_then(|caller| caller.principal.clone());
-        directory.access.mode() != EnforcementMode::Closed
+        directory.access.enforcement_mode() != EnforcementMode::Closed
             || directory.access.authorize(principal.as_ref(), operation).is_ok()
     }
 
@@ -300,7 +300,7 @@ impl Gateway {
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             let is_last = page.entries.len() < limit;
             query.after = page.entries.last().and_then(|entry| entry.file.as_ref()?.key);
-            list.entries.extend(page.entries.into_iter().filter_map(|entry| visibility.filter(entry)));
+            list.entries.extend(page.entries.into_iter().filter_map(|entry| visibility.filter_entry(entry)));
             if is_last || list.entries.len() >= limit {
                 list.entries.truncate(limit);
                 return Ok(list);
@@ -337,7 +337,9 @@ impl Gateway {
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
             match &visibility {
                 FileVisibility::All => {}
-                FileVisibility::Scoped(scope) => page.instructions.retain(|one| scope.allows(one.ledger, 0)),
+                FileVisibility::Scoped(scope) => {
+                    page.instructions.retain(|one| scope.allows_ledger_and_product(one.ledger, 0))
+                }
                 FileVisibility::NamesOnly => {
                     // Only reveal whether an instruction is due on the current day.
                     let is_due = query.of_day && !page.instructions.is_empty();
@@ -378,7 +380,7 @@ impl Gateway {
         Ok(wire::BatchList { business_date, ..list })
     }
 
-    async fn moved_by(
+    async fn read_loan_event_amounts(
         &self,
         query: wire::MovedQuery,
         call: &CallContext,

@@ -1,7 +1,7 @@
 //! Maps a call to its operation, where the call's name is enough to determine it.
 
 use super::rest::operations::is_operation_path;
-use super::rest::routes::{ROUTES, Route};
+use super::rest::routes::{ROUTES, RestRoute};
 use axum::http::Method;
 use fen_access::Operation;
 use fen_json::report::Report;
@@ -9,7 +9,7 @@ use fen_json::report::Report;
 pub(crate) use super::rest::routes::CallAccess;
 
 /// Returns a call's operation and its display name: `Ledger/CreateTransfers`, or the route.
-pub(crate) fn classify<'a>(
+pub(crate) fn classify_call<'a>(
     method: &Method,
     path: &'a str,
     matched: Option<&'a str>,
@@ -94,7 +94,8 @@ fn classify_grpc(call: &str) -> CallAccess {
 /// Classifies a REST call by its route. A route that runs a `fen exec` command is authorised as that command.
 fn classify_rest(method: &Method, path: &str) -> CallAccess {
     let method = if *method == Method::HEAD { &Method::GET } else { method };
-    let is_match = |route: &&Route| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
+    let is_match =
+        |route: &&RestRoute| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
     // For a known path with an unsupported method, the only response is that the method is not allowed.
     let route = ROUTES.iter().find(is_match).or_else(|| ROUTES.iter().find(|route| route.path == path));
     let is_command =
@@ -116,7 +117,7 @@ mod tests {
             }
             if let Some(name) = line.strip_prefix("rpc ").and_then(|rest| rest.split('(').next()) {
                 let path = format!("/fen.v1.{service}/{name}");
-                assert_ne!(classify(&Method::POST, &path, None).0, CallAccess::Unknown, "{path}");
+                assert_ne!(classify_call(&Method::POST, &path, None).0, CallAccess::Unknown, "{path}");
                 calls += 1;
             }
         }
@@ -126,9 +127,9 @@ mod tests {
         let routes: Vec<&str> = routes.collect();
         assert!(routes.len() > 20, "{routes:?}");
         for route in routes {
-            assert_ne!(classify(&Method::GET, route, Some(route)).0, CallAccess::Unknown, "{route}");
+            assert_ne!(classify_call(&Method::GET, route, Some(route)).0, CallAccess::Unknown, "{route}");
         }
-        assert_eq!(classify(&Method::POST, "/fen.v1.Ledger/Steal", None).0, CallAccess::Unknown);
-        assert_eq!(classify(&Method::GET, "/v1/steal", None).0, CallAccess::Unknown);
+        assert_eq!(classify_call(&Method::POST, "/fen.v1.Ledger/Steal", None).0, CallAccess::Unknown);
+        assert_eq!(classify_call(&Method::GET, "/v1/steal", None).0, CallAccess::Unknown);
     }
 }

@@ -5,7 +5,7 @@
 //! **Limits.** Changes between the query and the operation are not detected. A transfer with recourse is a
 //! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
 
-use super::receivables::{new_holder, receivable_of};
+use super::receivables::{new_holder, receivable_order_of};
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
@@ -31,22 +31,22 @@ struct ReceivableParties {
 
 impl ReceivableParties {
     /// Returns the customer's state if it restricts them.
-    fn restriction(&self, account: AccountId) -> Option<&str> {
+    fn restricting_state(&self, account: AccountId) -> Option<&str> {
         let customer = self.agreements.get(&account)?.customer.as_ref()?;
         Some(customer.state.as_str()).filter(|state| *state != CustomerState::Active.name())
     }
 
     /// Returns the reason to reject an operation, checking in the same order as a single shard does.
-    fn rejection(&self, operation: &ReceivableOrder) -> Option<Status> {
+    fn rejection_status(&self, operation: &ReceivableOrder) -> Option<Status> {
         let recipient = new_holder(operation)?;
-        if self.restriction(recipient) == Some(CustomerState::Closed.name()) {
+        if self.restricting_state(recipient) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
         }
         let assignment = operation.act.assignment()?;
         if self.dormant.contains(&assignment.from) {
             return Some(Status::DebitAccountIsDormant);
         }
-        if self.restriction(assignment.from).is_some() {
+        if self.restricting_state(assignment.from).is_some() {
             return Some(Status::CustomerMayNotPay);
         }
         let holds =
@@ -71,7 +71,7 @@ fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> boo
 }
 
 /// Parses documents and indexes them by their account.
-fn by_account<T: DeserializeOwned>(
+fn parse_documents_by_account<T: DeserializeOwned>(
     found: Vec<Vec<Option<String>>>,
     account: impl Fn(&T) -> &String,
 ) -> Result<BTreeMap<AccountId, T>, ServeError> {
@@ -97,13 +97,13 @@ impl Gateway {
             return Ok(rejections);
         }
         let shard = |account| match home(account) {
-            Home::Slot(slot) => directory.shard_of(slot),
+            Home::Slot(slot) => directory.shard_of_slot(slot),
             Home::Everywhere | Home::Inherited => None,
         };
         let claims = || {
             let claims = operations.iter().enumerate();
             claims.filter_map(|(index, operation)| {
-                Some((index, operation.account_id, receivable_of(operation)?))
+                Some((index, operation.account_id, receivable_order_of(operation)?))
             })
         };
         let remote_holders = claims().flat_map(|(_, debtor, operation)| {
@@ -122,7 +122,7 @@ impl Gateway {
         }
         let parties = self.fetch_receivable_parties(remote_holders.into_iter().collect(), call).await?;
         for (index, _debtor, operation) in claims() {
-            if let Some(status) = parties.rejection(operation)
+            if let Some(status) = parties.rejection_status(operation)
                 && !self.is_exempt(operation, status, call).await?
             {
                 rejections.insert(index, AgreementStatus::Payment(status));
@@ -143,10 +143,12 @@ impl Gateway {
             self.collect_report_documents(&deposits, &call),
         )
         .await?;
-        let deposits = by_account(deposits, |deposit: &DepositResponse| &deposit.account_id)?;
+        let deposits = parse_documents_by_account(deposits, |deposit: &DepositResponse| &deposit.account_id)?;
         let dormant = deposits.into_iter().filter(|(_, deposit)| deposit.dormant_since.is_some());
         Ok(ReceivableParties {
-            agreements: by_account(agreements, |agreements: &AgreementsResponse| &agreements.account_id)?,
+            agreements: parse_documents_by_account(agreements, |agreements: &AgreementsResponse| {
+                &agreements.account_id
+            })?,
             dormant: dormant.map(|(account, _)| account).collect(),
         })
     }

@@ -143,7 +143,7 @@ impl Gateway {
     }
 
     async fn clearing_parts(&self, call: &CallContext) -> Result<ClearingPartsByShard, ServeError> {
-        let responses = self.query_all(&ShardQuery::Clearing, call).await?;
+        let responses = self.query_all_shards(&ShardQuery::Clearing, call).await?;
         let part = |(group, response): (GroupId, bytes::Bytes)| {
             Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
         };
@@ -168,7 +168,8 @@ impl Gateway {
                 reversed: true,
                 ..wire::AccountFilter::default()
             };
-            let Ok(responses) = self.query_all(&ShardQuery::AccountTransfers(filter), call).await else {
+            let Ok(responses) = self.query_all_shards(&ShardQuery::AccountTransfers(filter), call).await
+            else {
                 continue;
             };
             let pages = responses
@@ -183,7 +184,7 @@ impl Gateway {
                 .filter_map(|candidate| records::halves(candidate.leg))
                 .collect();
             let query = ShardQuery::Transfers(wire::Ids { ids });
-            let Ok(responses) = self.query_all(&query, call).await else { continue };
+            let Ok(responses) = self.query_all_shards(&query, call).await else { continue };
             let found = responses
                 .into_iter()
                 .filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
@@ -314,12 +315,12 @@ fn reconcile_clearing_accounts(
         match (step.posted, applied_steps.get(&records::wide(step.record))) {
             (None, Some(amount)) => {
                 sides.credits = sides.credits.wrapping_add(*amount);
-                sides.sent.add(leg, Amount::new(*amount));
+                sides.sent.add_transfer(leg, Amount::new(*amount));
             }
             (Some(posted), None) => {
                 let posted = records::wide(Some(posted));
                 sides.debits = sides.debits.wrapping_add(posted);
-                sides.arrived.add(leg, Amount::new(posted));
+                sides.arrived.add_transfer(leg, Amount::new(posted));
             }
             (None, None) | (Some(_), Some(_)) => {}
         }

@@ -49,7 +49,7 @@ async_service! {
         async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let (node, entry) = node_entry(request.into_inner());
-            self.change(&DirectoryChange::Join { node, entry }, &call).await
+            self.change_directory(&DirectoryChange::Join { node, entry }, &call).await
         }
 
         async fn replace_node(
@@ -59,7 +59,7 @@ async_service! {
             let call = CallContext::from_metadata(request.metadata());
             let message = request.into_inner();
             let (node, entry) = node_entry(message.node.unwrap_or_default());
-            self.change(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
+            self.change_directory(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
         }
 
         async fn remove_node(
@@ -68,13 +68,13 @@ async_service! {
         ) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let node = request.into_inner().node;
-            self.change(&DirectoryChange::Remove { node }, &call).await
+            self.change_directory(&DirectoryChange::Remove { node }, &call).await
         }
 
         async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let (node, entry) = node_entry(request.into_inner());
-            self.change(&DirectoryChange::Readdress { node, entry }, &call).await
+            self.change_directory(&DirectoryChange::Readdress { node, entry }, &call).await
         }
 
         async fn move_replica(
@@ -83,13 +83,13 @@ async_service! {
         ) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let wire::MoveReplicaRequest { group, from, to } = request.into_inner();
-            self.change(&DirectoryChange::Move { group, from, to }, &call).await
+            self.change_directory(&DirectoryChange::Move { group, from, to }, &call).await
         }
 
         async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let wire::AddShardRequest { group, nodes, from } = request.into_inner();
-            self.change(&DirectoryChange::AddShard { group, nodes, from }, &call).await
+            self.change_directory(&DirectoryChange::AddShard { group, nodes, from }, &call).await
         }
 
         async fn cancel_split(
@@ -98,7 +98,7 @@ async_service! {
         ) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let group = request.into_inner().shard;
-            self.change(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
+            self.change_directory(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
         }
 
         async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ChangeReply> {
@@ -113,7 +113,7 @@ async_service! {
                     )));
                 }
             };
-            self.change(&DirectoryChange::Balancer(change), &call).await
+            self.change_directory(&DirectoryChange::Balancer(change), &call).await
         }
 
         async fn get_rebalance_plan(
@@ -160,13 +160,13 @@ async_service! {
         }
 
         async fn releases(&self, _request: Request<wire::ReleasesRequest>) -> RpcReply<wire::ReleasesReply> {
-            Ok(Response::new(wire::ReleasesReply { nodes: self.context.releases().await }))
+            Ok(Response::new(wire::ReleasesReply { nodes: self.context.fetch_node_releases().await }))
         }
 
         async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
-            self.context.upgrade((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
+            self.context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action("behaviour version upgrade activated");
             Ok(Response::new(wire::ChangeReply {}))
         }
@@ -193,13 +193,13 @@ async_service! {
         async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let accept_data_loss = fen_api::accepts_data_loss(&request);
-            Self::promote(self, request.into_inner(), accept_data_loss, &call).await?;
+            Self::promote_standby(self, request.into_inner(), accept_data_loss, &call).await?;
             Ok(Response::new(wire::ChangeReply {}))
         }
 
         async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
-            Self::fence(self, request.into_inner(), &call).await?;
+            Self::fence_site(self, request.into_inner(), &call).await?;
             Ok(Response::new(wire::ChangeReply {}))
         }
 
@@ -212,10 +212,10 @@ async_service! {
             let call = CallContext::from_metadata(request.metadata());
             let json = request.into_inner().json;
             if let Ok(request) = serde_json::from_str(&json) {
-                let json = Box::pin(self.diagnose(request)).await.map_err(to_grpc_status)?;
+                let json = Box::pin(self.run_diagnostics(request)).await.map_err(to_grpc_status)?;
                 return Ok(Response::new(wire::AccessReply { json }));
             }
-            Box::pin(Self::access(self, &json, &call)).await
+            Box::pin(Self::execute_access_command(self, &json, &call)).await
         }
 
         async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
@@ -263,7 +263,11 @@ fn node_message(node: u64, entry: &NodeEntry) -> wire::Node {
 }
 
 impl Gateway {
-    async fn change(&self, change: &DirectoryChange, call: &CallContext) -> RpcReply<wire::ChangeReply> {
+    async fn change_directory(
+        &self,
+        change: &DirectoryChange,
+        call: &CallContext,
+    ) -> RpcReply<wire::ChangeReply> {
         self.check_change(change, call).await.map_err(member_check_status)?;
         self.authorise_command(CommandContent::Change(change), call).await.map_err(to_grpc_status)?;
         self.context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
@@ -277,7 +281,7 @@ impl Gateway {
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let text =
             principal.map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
-        self.context.router.recent_activity().record(EventKind::Order, text);
+        self.context.router.recent_activity().record_event(EventKind::Order, text);
     }
 
     /// Checks that the nodes involved in a change are reachable.

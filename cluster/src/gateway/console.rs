@@ -5,7 +5,7 @@
 //! the same way. Each browser request gets its own connection, which carries the peer's identity as a network
 //! connection does.
 
-use super::admission::{ClientPeer, PresentedCredential, authenticate};
+use super::admission::{ClientPeer, PresentedCredential, authenticate_caller};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use axum::Router;
@@ -99,7 +99,7 @@ impl NodeConsoleHost {
     }
 
     /// Creates a client of the services that acts as the given user.
-    fn client(&self, peer: ClientPeer, headers: HeaderMap) -> Client {
+    fn build_user_client(&self, peer: ClientPeer, headers: HeaderMap) -> Client {
         let services = self.services.clone();
         let connect = tower::service_fn(move |_address: Uri| {
             let (client, server) = tokio::io::duplex(IN_MEMORY_PIPE_BYTES);
@@ -119,7 +119,7 @@ impl NodeConsoleHost {
     async fn collect_reports(&self) -> ClusterReport {
         let directory = self.context.router.directory();
         let requests = directory.nodes.iter().map(|(node, entry)| async move {
-            (*node, self.context.router.report_of(fen_net::NodeId(*node), &entry.peer_address).await)
+            (*node, self.context.router.fetch_node_report(fen_net::NodeId(*node), &entry.peer_address).await)
         });
         let deadline = Instant::now() + PLAN_TIMEOUT;
         let is_bootstrapped = directory.is_initialised();
@@ -130,7 +130,8 @@ impl NodeConsoleHost {
             let plan = tokio::time::timeout_at(deadline, self.context.remaining_plan_steps(deadline)).await;
             plan.ok().and_then(Result::ok).map(|plan| plan.steps).unwrap_or_default()
         };
-        let (results, plan, releases) = tokio::join!(join_all(requests), plan, self.context.releases());
+        let (results, plan, releases) =
+            tokio::join!(join_all(requests), plan, self.context.fetch_node_releases());
         let (mut reports, mut statuses) = (Vec::new(), Vec::new());
         for (node, report) in results {
             statuses.push((node, status_from_report(node, &report)));
@@ -174,10 +175,10 @@ async fn serve(stream: DuplexStream, services: Router, peer: ClientPeer, headers
 impl Host for NodeConsoleHost {
     fn authenticate(&self, connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
         let (peer, headers) = self.credentials_for(connection, proof)?;
-        let caller =
-            authenticate(&self.context, Some(&peer), &headers).map_err(|rejection| rejection.reason)?;
+        let caller = authenticate_caller(&self.context, Some(&peer), &headers)
+            .map_err(|rejection| rejection.reason)?;
         let directory = self.context.router.directory();
-        let permissions = match (directory.access.mode(), &caller.principal) {
+        let permissions = match (directory.access.enforcement_mode(), &caller.principal) {
             // Watched mode does not block any action, so the console offers all of them.
             (EnforcementMode::Open | EnforcementMode::Watched, _) => all_permissions(),
             (EnforcementMode::Closed, Some(principal)) => directory.access.permissions(principal),
@@ -189,7 +190,7 @@ impl Host for NodeConsoleHost {
             }
         };
         let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();
-        let client = self.client(peer, headers);
+        let client = self.build_user_client(peer, headers);
         let ledger = Arc::new(Network::on(Handle::current(), client.clone()));
         Ok(User {
             principal,
@@ -214,7 +215,7 @@ impl Host for NodeConsoleHost {
 
     fn refresh_keys<'a>(&'a self, token: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let verified = self.context.access.issuer().map(|issuer| issuer.authenticate(token));
+            let verified = self.context.access.token_validator().map(|issuer| issuer.authenticate(token));
             if verified == Some(Err(TokenError::UnknownKey)) {
                 self.context.access.refresh_keys().await;
             }

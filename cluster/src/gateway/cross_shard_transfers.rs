@@ -5,7 +5,7 @@ use super::transfer_search::{TransferMatchesByShard, search_transfers};
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
-use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -98,15 +98,15 @@ pub(super) async fn submit_cross_shard(
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
     let response_bytes =
-        router.request(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
+        router.request_from_leader(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
     let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
-    if results.iter().all(|(_, finality)| *finality == Disposition::Final) {
+    if results.iter().all(|(_, finality)| *finality == EventDisposition::Final) {
         // The response is already in the client format.
         return Ok(response_bytes);
     }
     let mut events = steps::copy_unaligned_records::<Transfer>(&batch).ok_or_else(malformed_response)?;
     let needing_code =
-        results.iter().enumerate().filter(|(_, (_, finality))| *finality == Disposition::NeedsCode);
+        results.iter().enumerate().filter(|(_, (_, finality))| *finality == EventDisposition::NeedsCode);
     let needing_code: Vec<usize> = needing_code.map(|(index, _)| index).collect();
     if !needing_code.is_empty() {
         let payees: Vec<AccountId> =
@@ -117,7 +117,7 @@ pub(super) async fn submit_cross_shard(
         let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
         let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
         let response_bytes =
-            router.request(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
+            router.request_from_leader(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
         for (index, result) in needing_code
             .into_iter()
             .zip(steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?)
@@ -125,7 +125,8 @@ pub(super) async fn submit_cross_shard(
             results[index] = result;
         }
     }
-    let duplicates = results.iter().zip(&events).filter(|((_, finality), _)| *finality == Disposition::Known);
+    let duplicates =
+        results.iter().zip(&events).filter(|((_, finality), _)| *finality == EventDisposition::Known);
     let requested = duplicates.filter_map(|(_, event)| steps::unmark_cross_shard(event));
     let requested: Vec<(Transfer, u32)> = requested
         .map(|(requested, target)| (steps::without_ledger_initiated_flag(&requested), target))
@@ -133,7 +134,7 @@ pub(super) async fn submit_cross_shard(
     let mut duplicate_results = results_of_duplicates(router, &requested, deadline).await?.into_iter();
     let mut packed = BytesMut::with_capacity(response_bytes.len());
     for (result, finality) in results {
-        let result = if finality == Disposition::Known {
+        let result = if finality == EventDisposition::Known {
             duplicate_results.next().ok_or_else(malformed_response)?
         } else {
             result
@@ -155,7 +156,7 @@ async fn account_codes(
     let directory = router.directory();
     for (index, account) in accounts.iter().enumerate() {
         if let Home::Slot(slot) = home(*account)
-            && let Some(group) = directory.shard_of(slot)
+            && let Some(group) = directory.shard_of_slot(slot)
         {
             indices.entry(group).or_default().push(index);
         }
@@ -165,7 +166,7 @@ async fn account_codes(
             indices.iter().map(|index| records::halves(accounts[*index].get()).unwrap_or_default()).collect();
         let request = PeerRequest::Read(ShardQuery::Accounts(wire::Ids { ids }));
         let part: wire::Accounts =
-            peer_request::decode_message(router.request(group, &request, deadline).await?.bytes)
+            peer_request::decode_message(router.request_from_leader(group, &request, deadline).await?.bytes)
                 .map_err(ServeError::Unavailable)?;
         for (index, entry) in indices.into_iter().zip(part.found) {
             let found = entry.account.and_then(|account| u16::try_from(account.code).ok());
@@ -203,8 +204,9 @@ async fn rejection_result(
     deadline: Instant,
 ) -> Result<PackedResult, ServeError> {
     let ids = wire::Ids { ids: vec![records::halves(transfer.id.get()).unwrap_or_default()] };
-    let response =
-        router.request(GroupId(target), &PeerRequest::Read(ShardQuery::Verdicts(ids)), deadline).await?;
+    let response = router
+        .request_from_leader(GroupId(target), &PeerRequest::Read(ShardQuery::Verdicts(ids)), deadline)
+        .await?;
     let verdicts =
         steps::copy_unaligned_records::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
     let verdict = verdicts.first().ok_or_else(malformed_response)?;

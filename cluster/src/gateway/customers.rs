@@ -288,7 +288,8 @@ impl Gateway {
                 let part: wire::AccountsPart =
                     peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                 for account in part.accounts {
-                    found = Some(found.unwrap_or(false) || scope.allows(account.ledger, 0));
+                    found =
+                        Some(found.unwrap_or(false) || scope.allows_ledger_and_product(account.ledger, 0));
                 }
             }
             Ok::<_, ServeError>(found.map(|is_visible| (*customer, is_visible)))

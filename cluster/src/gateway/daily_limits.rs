@@ -59,7 +59,7 @@ impl Gateway {
         (principal, approval): (&Principal, ApprovalRole),
         call: &CallContext,
     ) -> Result<(Result<(), AccessDenial>, Option<DailyAllowance>), ServeError> {
-        let mut facts = GatewayFacts::of(directory);
+        let mut facts = GatewayFacts::from_directory(directory);
         let has_daily_limits = Behaviour::new(directory.behaviour).enforces_daily_limits();
         let has_limit = has_daily_limits
             && directory
@@ -80,11 +80,11 @@ impl Gateway {
             facts.moved = self.allowed_today(only, directory.access.person_of(principal), call).await?;
         }
         let Some(totals_shard) = totals_shard else {
-            return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
+            return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
         };
         let moved = content.moved_amounts(&facts);
         if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
-            return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
+            return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
         }
         let (user, command) = (directory.access.person_of(principal).clone(), content.fingerprint());
         // Serialise the user's calls on this node, so that only calls on other nodes force a recheck.
@@ -93,7 +93,7 @@ impl Gateway {
         let mut is_fresh = false;
         loop {
             facts.moved.clone_from(&cached_totals);
-            let decision = content.authorise(&facts.authoriser(Some(principal), approval));
+            let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
             if let Err(rejection) = decision {
                 if is_fresh {
                     let is_retry =
@@ -235,8 +235,8 @@ impl Gateway {
         let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
         let request = PeerRequest::Submit(PackedCommand { kind: kind::DAILY_ALLOWANCE, body });
         // The totals are updated as the cluster itself, which needs no role.
-        let submission = self.context.router.request(totals_shard, &request, call.deadline);
-        let response = Arc::new(Caller::cluster()).scope(submission).await?;
+        let submission = self.context.router.request_from_leader(totals_shard, &request, call.deadline);
+        let response = Arc::new(Caller::cluster_internal()).run_in_scope(submission).await?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
 
@@ -262,7 +262,7 @@ impl Gateway {
         match content {
             CommandContent::Orders(orders) => self.look_up_loan_events(orders, facts, call).await,
             CommandContent::Agreements(orders) => {
-                let accounts = orders.iter().flat_map(super::receivables::accounts_of);
+                let accounts = orders.iter().flat_map(super::receivables::referenced_accounts);
                 let accounts: BTreeSet<u128> = accounts.map(AccountId::get).collect();
                 facts.ledgers = self.fetch_account_currencies(accounts, call).await?;
                 Ok(())
@@ -302,7 +302,7 @@ impl Gateway {
                 .1
         } else {
             let routes = self.route_resolutions(directory, bytes, call).await?;
-            routes.split(directory, bytes, &BTreeSet::new())?.parts
+            routes.split_by_shard(directory, bytes, &BTreeSet::new())?.parts
         };
         for (group, part) in parts {
             let posted = command_subjects::posted_by_records(record_kind, &part.records);
@@ -358,7 +358,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<bool, ServeError> {
         let without_totals = GatewayFacts { moved: Vec::new(), ..facts.clone() };
-        if content.authorise(&without_totals.authoriser(Some(principal), approval)).is_err() {
+        if content.authorise(&without_totals.authoriser_for(Some(principal), approval)).is_err() {
             return Ok(false);
         }
         match content {
@@ -366,7 +366,7 @@ impl Gateway {
                 let ids = command_subjects::iter_packed_records::<Transfer>(bytes)
                     .map(|transfer| transfer.id.get());
                 let lookup = self.lookup_transfers(super::execute::to_wire_ids(ids), call);
-                let found = Arc::new(Caller::cluster()).scope(lookup).await?.found;
+                let found = Arc::new(Caller::cluster_internal()).run_in_scope(lookup).await?.found;
                 Ok(found.iter().all(|found| found.transfer.is_some()))
             }
             CommandContent::Orders(orders) => {

@@ -28,7 +28,7 @@ pub(super) enum DiagnosticsRequest {
 
 impl Gateway {
     /// Returns the JSON response. It needs neither a leader nor a quorum.
-    pub(super) async fn diagnose(&self, request: DiagnosticsRequest) -> Result<String, ServeError> {
+    pub(super) async fn run_diagnostics(&self, request: DiagnosticsRequest) -> Result<String, ServeError> {
         self.authorize_current(Operation::Diagnose)?;
         let reply = match request {
             DiagnosticsRequest::Diagnostics {} => {
@@ -59,7 +59,7 @@ fn account_placement_json(directory: &Directory, account: &str) -> Result<Value,
         }
         Home::Inherited => return Err(invalid()),
     };
-    let shard = directory.shard_of(slot).and_then(|group| directory.shard(group));
+    let shard = directory.shard_of_slot(slot).and_then(|group| directory.shard_entry(group));
     let shard =
         shard.ok_or_else(|| ServeError::Rejected("this node belongs to no cluster yet".to_owned()))?;
     Ok(
@@ -75,7 +75,7 @@ async fn cpu_profile(seconds: u64) -> Result<String, ServeError> {
     if !(1..=PROFILE_SECONDS_MAX).contains(&seconds) {
         return Err(ServeError::Rejected(format!("seconds: must be 1 to {PROFILE_SECONDS_MAX}")));
     }
-    let profiler = diagnostics::profiler().ok_or_else(|| {
+    let profiler = diagnostics::installed_profiler().ok_or_else(|| {
         let reason =
             "this build has no CPU profiler: install the Fen package, or build with --features profiling";
         ServeError::Rejected(reason.to_owned())

@@ -15,7 +15,7 @@ use crate::command_subjects::{CommandFacts as _, classify_loan_event, iter_packe
 use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayFacts};
 use crate::error::ServeError;
 use crate::gateway::reading_scope::loan_ledger_and_product;
-use crate::gateway::receivables::{accounts_of, receivable_of};
+use crate::gateway::receivables::{receivable_order_of, referenced_accounts};
 use crate::shard::kind;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
 use fen_access::request::ProposalEffect;
@@ -48,7 +48,7 @@ pub(super) struct AffectedObjects {
 }
 
 impl AffectedObjects {
-    pub(super) fn of(content: &CommandContent<'_>) -> Self {
+    pub(super) fn from_command(content: &CommandContent<'_>) -> Self {
         let mut all = Self::default();
         match content {
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
@@ -86,9 +86,9 @@ impl AffectedObjects {
                 all.products.extend(orders.iter().map(|order| classify_loan_event(&order.act).1));
             }
             CommandContent::Agreements(orders) => {
-                all.accounts.extend(orders.iter().flat_map(accounts_of).map(AccountId::get));
+                all.accounts.extend(orders.iter().flat_map(referenced_accounts).map(AccountId::get));
                 all.agreement_accounts.extend(orders.iter().map(|order| order.account_id.get()));
-                let receivable_orders = orders.iter().filter_map(receivable_of);
+                let receivable_orders = orders.iter().filter_map(receivable_order_of);
                 all.receivables.extend(receivable_orders.map(|order| order.receivable_id));
             }
             CommandContent::Product(product) => {
@@ -132,7 +132,7 @@ fn owed_today(loan: &Value) -> i128 {
 }
 
 /// Returns an account's balance from its owner's point of view.
-fn balance(account: &wire::Account) -> i128 {
+fn owner_balance(account: &wire::Account) -> i128 {
     let signed = |amount| i128::try_from(packed::wide(amount)).unwrap_or(i128::MAX);
     signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
 }
@@ -173,7 +173,7 @@ fn account_label(account: u128) -> String {
 }
 
 impl VisibleAccountsAndLoans {
-    fn ledger(&self, account: u128) -> u32 {
+    fn ledger_of_account(&self, account: u128) -> u32 {
         self.accounts.get(&account).map_or(0, |(account, _)| account.ledger)
     }
 
@@ -190,7 +190,7 @@ impl VisibleAccountsAndLoans {
     }
 
     /// Returns the account named by a loan operation, or else the loan's own repayment account.
-    fn account_of(&self, operation: &LoanOrder) -> u128 {
+    fn loan_operation_account(&self, operation: &LoanOrder) -> u128 {
         let specified = operation.act.account().map_or(0, AccountId::get);
         let loan_account =
             || self.loans.get(&operation.loan_id).and_then(|loan| loan["account_id"].as_str()?.parse().ok());
@@ -198,8 +198,8 @@ impl VisibleAccountsAndLoans {
     }
 
     /// Returns an account's balance after these changes.
-    fn balance_with(&self, account: u128, changes: &BTreeMap<u128, i128>) -> i128 {
-        let current = self.accounts.get(&account).map_or(0, |(account, _)| balance(account));
+    fn balance_after_changes(&self, account: u128, changes: &BTreeMap<u128, i128>) -> i128 {
+        let current = self.accounts.get(&account).map_or(0, |(account, _)| owner_balance(account));
         current.saturating_add(changes.get(&account).copied().unwrap_or(0))
     }
 
@@ -207,7 +207,7 @@ impl VisibleAccountsAndLoans {
     fn balance_effects(&self, changes: &BTreeMap<u128, i128>) -> Vec<ProposalEffect> {
         let effect = |(id, change): (&u128, &i128)| {
             let (account, _) = self.accounts.get(id)?;
-            let before = balance(account);
+            let before = owner_balance(account);
             Some(ProposalEffect {
                 what: account_label(*id),
                 before: format_amount(account.ledger, before),
@@ -218,7 +218,7 @@ impl VisibleAccountsAndLoans {
     }
 
     /// Returns the changes that a command would make to the current state.
-    pub(super) fn effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
+    pub(super) fn command_effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
                 let changes = iter_packed_records::<LimitChange>(bytes);
@@ -271,13 +271,13 @@ impl VisibleAccountsAndLoans {
     }
 
     fn loan_effects(&self, operation: &LoanOrder) -> Vec<ProposalEffect> {
-        let (loan, account) = (self.loans.get(&operation.loan_id), self.account_of(operation));
+        let (loan, account) = (self.loans.get(&operation.loan_id), self.loan_operation_account(operation));
         let amount = classify_loan_event(&operation.act).2;
         if amount == DUE {
             return Vec::new();
         }
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
-        let ledger = self.ledger(account);
+        let ledger = self.ledger_of_account(account);
         let owed = loan.map(owed_today);
         if let Some(payment) = operation.act.operation().spec().payment {
             let change =
@@ -417,7 +417,7 @@ impl Gateway {
     }
 
     /// Returns the changes that a proposal would make to the current state.
-    pub(super) fn effects_of(
+    pub(super) fn proposal_effects(
         &self,
         content: &CommandContent<'_>,
         state: &VisibleAccountsAndLoans,
@@ -430,7 +430,7 @@ impl Gateway {
             CommandContent::Records(..)
             | CommandContent::Orders(_)
             | CommandContent::Agreements(_)
-            | CommandContent::Change(_) => state.effects(content),
+            | CommandContent::Change(_) => state.command_effects(content),
         }
     }
 
@@ -443,8 +443,8 @@ impl Gateway {
         permissions: &EffectivePermissions,
         call: &CallContext,
     ) -> Result<Option<String>, ServeError> {
-        let permission = content.operation().permission();
-        let mut subjects = AffectedObjects::of(content);
+        let permission = content.access_operation().permission();
+        let mut subjects = AffectedObjects::from_command(content);
         match content {
             CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Agreements(_) => {}
             CommandContent::Orders(orders) => {
@@ -494,7 +494,7 @@ impl Gateway {
 
     /// Describes a command for the approver and for the audit stream, in major units and with before and
     /// after values.
-    pub(super) async fn describe(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
+    pub(super) async fn describe_command(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let needs_lookup = match content {
             CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Orders(_) => true,
             CommandContent::Agreements(orders) => {
@@ -505,10 +505,10 @@ impl Gateway {
             | CommandContent::DepositProduct(_)
             | CommandContent::Change(_) => false,
         };
-        if !needs_lookup || content.count() > DESCRIBED_EVENTS_MAX {
+        if !needs_lookup || content.event_count() > DESCRIBED_EVENTS_MAX {
             return content.describe();
         }
-        let state = self.look_up_subjects(&[AffectedObjects::of(content)], call).await;
+        let state = self.look_up_subjects(&[AffectedObjects::from_command(content)], call).await;
         let descriptions: Vec<String> = match content {
             CommandContent::Records(_limits, bytes) => {
                 let change = |change: LimitChange| {
@@ -537,9 +537,9 @@ impl Gateway {
 
     /// Describes a command that awaits approval, including the amounts and accounts that it leaves to the ledger.
     pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
-        let mut parts = vec![Box::pin(self.describe(content, call)).await];
-        let (subjects, directory) = (AffectedObjects::of(content), self.context.router.directory());
-        let mut facts = GatewayFacts::of(&directory);
+        let mut parts = vec![Box::pin(self.describe_command(content, call)).await];
+        let (subjects, directory) = (AffectedObjects::from_command(content), self.context.router.directory());
+        let mut facts = GatewayFacts::from_directory(&directory);
         if matches!(content, CommandContent::Orders(_) | CommandContent::Records(kind::END_CHAINS, _)) {
             // If a shard is unavailable, the description is shorter.
             drop(Box::pin(self.look_up_details(content, &mut facts, call)).await);
@@ -611,9 +611,9 @@ impl Gateway {
 impl VisibleAccountsAndLoans {
     fn describe_loan_operation(&self, event: &LoanOrder) -> String {
         let (operation, _, amount) = classify_loan_event(&event.act);
-        let account = self.account_of(event);
+        let account = self.loan_operation_account(event);
         let name = operation.name().replace('_', " ");
-        let ledger = self.ledger(account);
+        let ledger = self.ledger_of_account(account);
         let amount_text = if amount.is_zero() || amount == DUE {
             String::new()
         } else if ledger == 0 {

@@ -100,12 +100,12 @@ impl Gateway {
     /// Parses and executes a command, and returns its reply.
     pub(crate) async fn execute(&self, command: &str, call: &CallContext) -> Result<String, ExecuteError> {
         let json =
-            parse_request(command).map_err(|malformed| FieldPath::Root.error(malformed.to_string()))?;
-        Box::pin(self.dispatch(parse_command(&json)?, call)).await
+            parse_request(command).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))?;
+        Box::pin(self.dispatch_command(parse_command(&json)?, call)).await
     }
 
     /// Executes a parsed command and returns its reply.
-    pub(crate) async fn dispatch(
+    pub(crate) async fn dispatch_command(
         &self,
         command: ExecCommand,
         call: &CallContext,
@@ -159,14 +159,16 @@ impl Gateway {
                 op,
                 &self.apply_agreements(orders, call).await?.into_iter().map(NamedResult).collect::<Vec<_>>(),
             ),
-            ExecCommand::Report(report) => format_response(op, &self.report(&report, call).await?),
+            ExecCommand::Report(report) => {
+                format_response(op, &self.run_visible_report(&report, call).await?)
+            }
             ExecCommand::Loans(_, events) => self.loan_events(op, events, call).await?,
             ExecCommand::DayEnd(through) => {
                 format_response(op, &[DayEndJsonResponse(self.day_end(through, call).await?)])
             }
             ExecCommand::Tick(_) => {
                 let reason = "tick moves the clock of an in-memory ledger only";
-                return Err(ExecuteError::Invalid(FieldPath::Root.field("op").error(reason)));
+                return Err(ExecuteError::Invalid(FieldPath::Root.field("op").field_error(reason)));
             }
             ExecCommand::LookupProducts(requested) => format_response(op, &self.lookup_products(&requested)),
             query @ (ExecCommand::LookupAccounts(_)
@@ -222,7 +224,7 @@ impl Gateway {
                 format_response(op, &decode_found_transfers(&self.account_transfers(filter, call).await?)?)
             }
             ExecCommand::AccountBalances(filter) => {
-                let found = self.balances(records::account_filter_message(&filter), call).await?;
+                let found = self.read_balance_history(records::account_filter_message(&filter), call).await?;
                 format_response(op, &found.lines.iter().map(records::balance_line).collect::<Vec<_>>())
             }
             ExecCommand::QueryAccounts(filter) => {

@@ -13,7 +13,7 @@
 use super::{CallContext, Gateway, not_bootstrapped};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::node::access::forbidden;
+use crate::node::access::forbidden_error;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation};
@@ -67,14 +67,14 @@ impl FeedCursor {
     }
 
     /// Advances a shard's position.
-    fn advance(&mut self, shard: u32, position: &str) -> Result<(), ServeError> {
+    fn advance_shard(&mut self, shard: u32, position: &str) -> Result<(), ServeError> {
         let position = position.parse().map_err(|_| super::malformed_response())?;
         self.0.insert(shard, position);
         Ok(())
     }
 }
 
-fn shards(directory: &Directory) -> BTreeSet<u32> {
+fn shard_numbers(directory: &Directory) -> BTreeSet<u32> {
     directory.shards.iter().map(|shard| shard.group).collect()
 }
 
@@ -98,7 +98,7 @@ impl Gateway {
         }
         let cursor = FeedCursor::parse(&request.from).map_err(ServeError::Rejected)?;
         let changes = self.context.router.directory_changes();
-        let shards = shards(&changes.borrow());
+        let shards = shard_numbers(&changes.borrow());
         if shards.is_empty() {
             return Err(not_bootstrapped());
         }
@@ -114,7 +114,7 @@ impl Gateway {
             let stream = self.clone().stream_shard(*shard, request, parts_tx.clone());
             // The shard checks each page against its own grants.
             match Caller::current() {
-                Some(caller) => tokio::spawn(caller.scope(stream)),
+                Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
                 None => tokio::spawn(stream),
             };
         }
@@ -123,7 +123,7 @@ impl Gateway {
         let merged = MergedFeed { cursor, shards, ended: BTreeSet::new() };
         let stream = merge(merged, parts, changes, pages, move || gateway.authorise_feed(ledger));
         match Caller::current() {
-            Some(caller) => tokio::spawn(caller.scope(stream)),
+            Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
             None => tokio::spawn(stream),
         };
         Ok(pages_rx)
@@ -132,11 +132,14 @@ impl Gateway {
     /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
     fn authorise_feed(&self, ledger: Option<u32>) -> Result<(), ServeError> {
         let directory = self.context.router.directory();
-        let is_enforced = directory.access.mode() == EnforcementMode::Closed;
+        let is_enforced = directory.access.enforcement_mode() == EnforcementMode::Closed;
         let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.is_approved) else {
             return Ok(());
         };
-        directory.access.authorize(caller.principal.as_ref(), Operation::ReadFeed).map_err(forbidden)?;
+        directory
+            .access
+            .authorize(caller.principal.as_ref(), Operation::ReadFeed)
+            .map_err(forbidden_error)?;
         let Some(scope) = self.read_scope(Operation::ReadFeed) else { return Ok(()) };
         let allowed = scope.resolve_ledger_filter(ledger)?;
         if allowed != ledger.filter(|ledger| *ledger != 0) {
@@ -207,10 +210,10 @@ impl MergedFeed {
     /// Rewrites a shard's page to carry the positions of all shards.
     fn with_merged_cursor(&mut self, shard: u32, mut page: wire::FeedPage) -> ShardFeedPage {
         for change in &mut page.changes {
-            self.cursor.advance(shard, &change.position)?;
+            self.cursor.advance_shard(shard, &change.position)?;
             change.position = self.cursor.to_string();
         }
-        self.cursor.advance(shard, &page.position)?;
+        self.cursor.advance_shard(shard, &page.position)?;
         page.position = self.cursor.to_string();
         if page.is_end {
             self.ended.insert(shard);
@@ -265,7 +268,7 @@ async fn merge(
                 Some((shard, page)) => page.and_then(|page| merged.with_merged_cursor(shard, page)),
             },
             changed = changes.changed() => {
-                let is_same = changed.is_ok() && shards(&changes.borrow()) == merged.shards;
+                let is_same = changed.is_ok() && shard_numbers(&changes.borrow()) == merged.shards;
                 if is_same {
                     continue;
                 }

@@ -3,12 +3,12 @@
 use std::fmt::{Display, Write as _};
 
 /// Gauges that are read at scrape time, in the Prometheus text format.
-pub(super) struct Gauges {
+pub(super) struct GaugeWriter {
     pub(super) node: u64,
     pub(super) text: String,
 }
 
-impl Gauges {
+impl GaugeWriter {
     /// Writes one line per value, with its labels after the node label. Writes nothing if there are no
     /// values.
     pub(super) fn write_gauge<V: Display>(
@@ -40,7 +40,7 @@ impl Gauges {
 }
 
 /// Formats a label to append to other labels.
-pub(super) fn label(name: &str, value: impl Display) -> String {
+pub(super) fn format_extra_label(name: &str, value: impl Display) -> String {
     format!(",{name}=\"{value}\"")
 }
 

@@ -10,7 +10,7 @@
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
-use crate::node::access::forbidden;
+use crate::node::access::forbidden_error;
 use crate::node::router::gather::require_all_parts;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::OwningCustomer;
@@ -129,7 +129,7 @@ impl ExportCursor {
         ends.contains_key(&shard).then_some(Self { shard, record, ends })
     }
 
-    fn text(&self) -> String {
+    fn to_text(&self) -> String {
         let mut out = format!("{}.{}/", self.shard, self.record);
         for (index, (shard, end)) in self.ends.iter().enumerate() {
             let comma = if index > 0 { "," } else { "" };
@@ -166,7 +166,7 @@ impl Gateway {
 
     fn known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
-        match self.context().router.directory().shard(group) {
+        match self.context().router.directory().shard_entry(group) {
             Some(_) => Ok(group),
             None => Err(ServeError::Rejected(format!("shard: shard {shard} does not exist"))),
         }
@@ -223,7 +223,7 @@ impl Gateway {
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
         let directory = self.context().router.directory();
         let customer_shard =
-            request.customer.and_then(|customer| directory.shard_of(OwningCustomer(customer).slot()?));
+            request.customer.and_then(|customer| directory.shard_of_slot(OwningCustomer(customer).slot()?));
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
         for (shard, response) in self.query_each_shard(customer_shard, query_for_shard, call).await? {
@@ -257,12 +257,12 @@ impl Gateway {
         }
         let (mut accounts, next) = paginate_results(found, request.newest_first, request.limit);
         if let Some(scope) = &scope {
-            accounts.retain(|account| scope.allows(account.ledger, 0));
+            accounts.retain(|account| scope.allows_ledger_and_product(account.ledger, 0));
         }
         Ok(wire::FoundAccounts { accounts, next })
     }
 
-    pub(crate) async fn turnover(
+    pub(crate) async fn read_turnover(
         &self,
         mut request: wire::TurnoverRequest,
         call: &CallContext,
@@ -307,7 +307,7 @@ impl Gateway {
         Ok(total)
     }
 
-    pub(crate) async fn export(
+    pub(crate) async fn read_export_page(
         &self,
         mut request: wire::ExportRequest,
         call: &CallContext,
@@ -351,11 +351,11 @@ impl Gateway {
         let next = match (exported.next_record, following) {
             (Some(record), _) => {
                 cursor.record = record;
-                cursor.text()
+                cursor.to_text()
             }
             (None, Some(shard)) => {
                 (cursor.shard, cursor.record) = (shard, 0);
-                cursor.text()
+                cursor.to_text()
             }
             (None, None) => String::new(),
         };
@@ -391,7 +391,9 @@ impl Gateway {
                 peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
-            head.ledgers.retain(|totals| scope.as_ref().is_none_or(|scope| scope.allows(totals.ledger, 0)));
+            head.ledgers.retain(|totals| {
+                scope.as_ref().is_none_or(|scope| scope.allows_ledger_and_product(totals.ledger, 0))
+            });
             heads.push(wire::Head { identity: self.shard_identity(head.shard), ..head });
         }
         Ok(wire::Heads { heads })
@@ -411,7 +413,7 @@ impl Gateway {
             return Ok(wire::InclusionReply::default());
         }
         if request.with_caller && self.read_scope(Operation::Prove).is_some() {
-            return Err(forbidden(
+            return Err(forbidden_error(
                 "a proof of the caller includes all intervening records, so it requires a role that \
                  can read all ledgers and products",
             ));
@@ -460,8 +462,8 @@ service! {
     History {
         search_transfers(TransferSearch) -> FoundTransfers: |gateway, request, call| gateway.search_transfers(request, call);
         search_accounts(AccountSearch) -> FoundAccounts: |gateway, request, call| gateway.search_accounts(request, call);
-        get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.turnover(request, call), as search::turnovers_message;
-        export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.export(request, call);
+        get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.read_turnover(request, call), as search::turnovers_message;
+        export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.read_export_page(request, call);
         get_heads(HeadsRequest) -> Heads: |gateway, request, call| gateway.fetch_history_heads(request, call);
         prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, request, call| gateway.prove_inclusion(request, call);
         prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, request, call| gateway.prove_consistency(request, call);
@@ -523,7 +525,7 @@ mod tests {
     #[test]
     fn export_cursor_lists_every_shard_end() {
         let text = "2.7/1.500,2.900";
-        assert_eq!(ExportCursor::parse(text).unwrap().text(), text);
+        assert_eq!(ExportCursor::parse(text).unwrap().to_text(), text);
         for text in ["2.7", "3.7/1.500,2.900", "2/1.5", "2.7/", "2.7/1.5,x"] {
             assert!(ExportCursor::parse(text).is_none(), "{text}");
         }

@@ -38,15 +38,15 @@ service! {
         lookup_transfers(Ids) -> Transfers: |gateway, query, call| gateway.lookup_transfers(query, call);
         lookup_positions(Ids) -> Positions: |gateway, query, call| gateway.lookup_positions(&query, call);
         get_account_transfers(AccountFilter) -> Transfers: |gateway, query, call| gateway.account_transfers(query, call);
-        get_account_balances(AccountFilter) -> BalanceLines: |gateway, query, call| gateway.balances(query, call);
+        get_account_balances(AccountFilter) -> BalanceLines: |gateway, query, call| gateway.read_balance_history(query, call);
         query_accounts(QueryFilter) -> Accounts: |gateway, query, call| gateway.query_accounts(query, call);
         query_transfers(QueryFilter) -> Transfers: |gateway, query, call| gateway.query_transfers(query, call);
         lookup_loans(Ids) -> LoanDocuments: |gateway, query, call| gateway.lookup_loans(query, call);
-        loans_of(Ids) -> Ids: |gateway, query, call| gateway.loans_of(&query, call);
+        loans_of(Ids) -> Ids: |gateway, query, call| gateway.loans_of_accounts(&query, call);
         get_trial_balance(TrialBalanceRequest) -> TrialBalance: |gateway, _query, call| gateway.trial_balance(call);
-        get_statement(StatementRequest) -> Statement: |gateway, query, call| gateway.statement(query, call);
+        get_statement(StatementRequest) -> Statement: |gateway, query, call| gateway.read_statement_page(query, call);
         get_general_ledger(GeneralLedgerRequest) -> GeneralLedger: |gateway, query, call| gateway.general_ledger(query, call);
-        get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.portfolio(call), as reports::portfolio_message;
+        get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.read_loan_portfolio(call), as reports::portfolio_message;
         get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.reachable_day_end_status(call), as reports::day_end_message;
     }
 

@@ -74,7 +74,7 @@ impl GatewayListener {
     ) -> Result<Self, NodeError> {
         metrics_page::install_metrics_recorder();
         let (shutdown_sender, shutdown) = watch::channel(());
-        let listener = fen_net::listen_on(config.client_address).await?;
+        let listener = fen_net::bind_tcp_listener(config.client_address).await?;
         let address = listener.local_addr()?;
         // If tokens can identify the caller, a certificate is optional. `access` rejects callers that present
         // neither.
@@ -83,7 +83,7 @@ impl GatewayListener {
             if accepts_tokens { fen_net::ClientAuth::Optional } else { fen_net::ClientAuth::Required };
         let tls_acceptor =
             credentials.map(|credentials| ClientAcceptor::with_credentials(credentials, client_auth));
-        let names = HostNames::of(config);
+        let names = HostNames::from_config(config);
         let ledger = LedgerServer::new(gateway.clone())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
@@ -94,8 +94,10 @@ impl GatewayListener {
         let health_service = HealthServer::new(HealthService(gateway.context()));
         let grpc = grpc.add_service(batches).add_service(history).add_service(health_service);
         let grpc = add_reflection(grpc);
-        let services =
-            grpc.into_axum_router().merge(rest::routes(gateway.clone())).merge(monitoring.clone().routes());
+        let services = grpc
+            .into_axum_router()
+            .merge(rest::build_rest_router(gateway.clone()))
+            .merge(monitoring.clone().into_router());
         let services = services.fallback(rest::not_found);
         let services = services
             .layer(middleware::from_fn_with_state(gateway.clone(), admission::authorise_and_forward_call));
@@ -109,7 +111,7 @@ impl GatewayListener {
             ListenerKind::Clients { is_secure },
         ));
         let services = services.layer(axum::Extension(host));
-        let router = services.merge(console_routes.for_listener(ListenerKind::Clients { is_secure }));
+        let router = services.merge(console_routes.router_for_listener(ListenerKind::Clients { is_secure }));
         let origin_check =
             middleware::from_fn_with_state(names.clone(), cross_site::reject_cross_site_requests);
         let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));
@@ -128,12 +130,12 @@ impl GatewayListener {
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
         if let Some(address) = config.clients.console_address {
-            let listener = fen_net::listen_on(address).await?;
+            let listener = fen_net::bind_tcp_listener(address).await?;
             console = format!("http://{}", listener.local_addr()?);
             let acceptor = ClientListener {
                 listener,
                 acceptor: None,
-                router: console_routes.for_browsers(),
+                router: console_routes.router_for_browsers(),
                 overload: None,
                 timeouts,
                 limits: limiter,
@@ -143,10 +145,10 @@ impl GatewayListener {
         // A node opens its listeners only once.
         let _first = console_routes.context.console.set(console);
         if let Some(watch_address) = config.watch_address {
-            let listener = fen_net::listen_on(watch_address).await?;
+            let listener = fen_net::bind_tcp_listener(watch_address).await?;
             let shutdown_signal = wait_for_shutdown(shutdown);
             let router = monitoring
-                .routes()
+                .into_router()
                 .layer(middleware::from_fn_with_state(names, cross_site::reject_cross_site_requests));
             tasks.push(tokio::spawn(async move {
                 let router = axum::serve(listener, router).with_graceful_shutdown(shutdown_signal);
@@ -180,7 +182,7 @@ struct ConsoleRoutes {
 }
 
 impl ConsoleRoutes {
-    fn for_listener(&self, listener_kind: ListenerKind) -> Router {
+    fn router_for_listener(&self, listener_kind: ListenerKind) -> Router {
         // Count the console's internal calls under their own names, in addition to its pages.
         let services = self.services.clone().layer(middleware::from_fn(record_call_metrics));
         let host = NodeConsoleHost::new(self.context.clone(), services, listener_kind);
@@ -189,10 +191,10 @@ impl ConsoleRoutes {
     }
 
     /// Returns routes for the console only, for a listener whose connections carry no identity.
-    fn for_browsers(&self) -> Router {
+    fn router_for_browsers(&self) -> Router {
         let origin_check =
             middleware::from_fn_with_state(self.names.clone(), cross_site::reject_cross_site_requests);
-        self.for_listener(ListenerKind::Browsers)
+        self.router_for_listener(ListenerKind::Browsers)
             .layer(origin_check)
             .layer(middleware::from_fn(record_call_metrics))
     }
@@ -264,19 +266,19 @@ struct MonitoringEndpoints {
 }
 
 impl MonitoringEndpoints {
-    fn routes(self) -> Router {
+    fn into_router(self) -> Router {
         let (metrics, health, readiness) = (self.clone(), self.clone(), self);
         Router::new()
             .route(
                 "/metrics",
                 get(move || async move { metrics_page::render_prometheus_metrics(&metrics.context).await }),
             )
-            .route("/healthz", get(move || async move { health.health() }))
-            .route("/readyz", get(move || async move { readiness.readiness().await }))
+            .route("/healthz", get(move || async move { health.liveness_response() }))
+            .route("/readyz", get(move || async move { readiness.readiness_response().await }))
     }
 
     /// Reports liveness. A node that cannot write its log must be restarted.
-    fn health(&self) -> Response {
+    fn liveness_response(&self) -> Response {
         match &*self.failed.borrow() {
             None => "well\n".into_response(),
             Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")).into_response(),
@@ -284,7 +286,7 @@ impl MonitoringEndpoints {
     }
 
     /// Reports whether the node should receive traffic.
-    async fn readiness(&self) -> Response {
+    async fn readiness_response(&self) -> Response {
         let reasons = readiness::not_ready_reasons(&self.context).await;
         if reasons.is_empty() {
             return "ready\n".into_response();

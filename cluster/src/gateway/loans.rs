@@ -85,16 +85,16 @@ impl Gateway {
             return Ok(result_of(status.name()));
         }
         let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
-        if directory.product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
+        if directory.latest_product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
             // The accounts may be those of an earlier version that this node's copy of the directory lacks.
             directory = self.context.router.latest_directory(call.deadline).await?;
-            let is_new = directory.product(product.id).is_none();
+            let is_new = directory.latest_product(product.id).is_none();
             let collision = is_new.then_some(ProductStatus::ControlAccountExists);
             if let Some(status) = collision.or_else(|| product_rejection(&directory, product)) {
                 return Ok(result_of(status.name()));
             }
         }
-        let is_known = directory.product(product.id) == Some(&entry);
+        let is_known = directory.latest_product(product.id) == Some(&entry);
         // Checked first so that no approval is requested for an invalid or already active product.
         self.register_product(&entry, (!is_known).then_some(CommandContent::Product(product)), call).await?;
         let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };
@@ -108,7 +108,7 @@ impl Gateway {
             let name = id.to_string();
             let mut versions = directory.products.iter().filter(|entry| entry.id == name);
             let version = u32::try_from(versions.clone().count()).ok()?;
-            product_of(versions.next_back()?).map(|product| ProductResponse { product, version })
+            decode_product_entry(versions.next_back()?).map(|product| ProductResponse { product, version })
         };
         ids.iter().map(look_up).collect()
     }
@@ -166,7 +166,12 @@ impl Gateway {
             if is_sharded { split_at_id_conflicts(orders, created_by_loan_event) } else { vec![orders] };
         let mut results = Vec::with_capacity(orders.len());
         for run in runs {
-            let routed = self.shards_for(run, call).await?.into_iter().zip(run.iter().cloned()).collect();
+            let routed = self
+                .check_and_route_loan_orders(run, call)
+                .await?
+                .into_iter()
+                .zip(run.iter().cloned())
+                .collect();
             let encode = |orders| LoanCommand::Orders(orders).encode();
             results.extend(self.submit_orders(routed, kind::LOANS, encode, call).await?);
         }
@@ -178,7 +183,7 @@ impl Gateway {
 
     /// Caches the borrowers of new loans, which saves their first repayment a query.
     fn cache_opened_loans(&self, orders: &[LoanOrder], results: &[wire::Result]) {
-        let mut cache = self.locations.locked();
+        let mut cache = self.locations.lock_generations();
         for (order, result) in orders.iter().zip(results) {
             // A further draw need not name the borrower.
             if let Some(loan) = created_by_loan_event(order).filter(|loan| loan.owner != OwningCustomer::BANK)
@@ -191,7 +196,7 @@ impl Gateway {
 
     /// Returns the shard of each loan event, after ensuring that the cluster supports its terms and has a
     /// business date.
-    pub(super) async fn shards_for(
+    pub(super) async fn check_and_route_loan_orders(
         &self,
         orders: &[LoanOrder],
         call: &CallContext,
@@ -208,7 +213,7 @@ impl Gateway {
         match &directory.shards[..] {
             [] => Err(not_bootstrapped()),
             [only] => Ok(vec![GroupId(only.group); orders.len()]),
-            _several => self.shards_of(&directory, orders, call).await,
+            _several => self.route_loan_orders(&directory, orders, call).await,
         }
     }
 
@@ -225,7 +230,7 @@ impl Gateway {
         let Some(previous_day) = first.get().checked_sub(1) else { return Ok(()) };
         // Runs as the cluster itself, so the caller needs no permission to close days.
         let opening = Box::pin(self.day_end(BusinessDate::new(previous_day), call));
-        Arc::new(Caller::cluster()).scope(opening).await.map(|_| ())
+        Arc::new(Caller::cluster_internal()).run_in_scope(opening).await.map(|_| ())
     }
 
     /// Returns the shards that would receive these events.
@@ -238,14 +243,15 @@ impl Gateway {
         if !locates_by_home(&directory) {
             return self.home_shards(u128::MAX);
         }
-        let shards: BTreeSet<GroupId> = self.shards_of(&directory, orders, call).await?.into_iter().collect();
+        let shards: BTreeSet<GroupId> =
+            self.route_loan_orders(&directory, orders, call).await?.into_iter().collect();
         Ok(shards.into_iter().collect())
     }
 
     /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to where an
     /// earlier command opens the loan, or to the id's home. A waiver or reversal without a loan id goes to the
     /// shard of its event.
-    async fn shards_of(
+    async fn route_loan_orders(
         &self,
         directory: &Directory,
         orders: &[LoanOrder],
@@ -253,7 +259,7 @@ impl Gateway {
     ) -> Result<Vec<GroupId>, ServeError> {
         let call = &call.leaders_only();
         let account_shard = |order: &LoanOrder| match home::home(order.act.account()?) {
-            Home::Slot(slot) => directory.shard_of(slot),
+            Home::Slot(slot) => directory.shard_of_slot(slot),
             Home::Everywhere | Home::Inherited => None,
         };
         let with_loan = orders.iter().filter(|order| order.loan_id != 0);
@@ -330,7 +336,7 @@ impl Gateway {
                 let body = body.clone();
                 async move {
                     let (response, _leader) =
-                        self.submit_to(GroupId(shard.group), kind::LOANS, body, call).await?;
+                        self.submit_to_shard(GroupId(shard.group), kind::LOANS, body, call).await?;
                     let reply: wire::LoanReply =
                         peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
                     reply.day_end.ok_or_else(malformed_response)
@@ -413,7 +419,7 @@ fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), Serv
 /// cluster directory must not store such a product, because it would block all later products forever.
 fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
     use fen_book::loan::control::product_bits;
-    let existing = directory.product(product.id);
+    let existing = directory.latest_product(product.id);
     let changes_ledger = existing.is_some_and(|existing| existing.ledger != product.ledger.get());
     let contradiction = product.first_contradiction();
     if changes_ledger && contradiction.is_none_or(|status| status > ProductStatus::LedgerMustNotChange) {
@@ -434,7 +440,7 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
 }
 
 /// Decodes the product in a cluster directory entry.
-fn product_of(entry: &ProductEntry) -> Option<Product> {
+fn decode_product_entry(entry: &ProductEntry) -> Option<Product> {
     match LoanCommand::decode(&HEXLOWER.decode(entry.command.as_bytes()).ok()?).ok()? {
         LoanCommand::PutProduct(product) => Some(*product),
         LoanCommand::Orders(_) | LoanCommand::DayEnd { .. } => None,
@@ -444,7 +450,7 @@ fn product_of(entry: &ProductEntry) -> Option<Product> {
 /// Returns whether a different funder would take the position, and so the account, of a funder in an earlier
 /// version.
 fn moves_a_funder(earlier: &ProductEntry, product: &Product) -> bool {
-    let Some(earlier) = product_of(earlier) else { return false };
+    let Some(earlier) = decode_product_entry(earlier) else { return false };
     earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
 }
 
@@ -455,7 +461,7 @@ mod tests {
     use fen_book::loan::product::{Funder, SpecifiedTerms};
     use fen_terms::Percent;
 
-    fn product(ledger: u32, funders: &[u128], periods: u16) -> Product {
+    fn sample_product(ledger: u32, funders: &[u128], periods: u16) -> Product {
         let funder = |id: &u128| Funder { id: *id, share: Percent::new(10, 1).unwrap() };
         let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
         let funders = funders.iter().map(funder).collect();
@@ -465,24 +471,24 @@ mod tests {
     #[test]
     fn invalid_products_are_rejected_before_the_directory() {
         let mut directory = Directory::default();
-        let first = product(156, &[1, 2], 5);
+        let first = sample_product(156, &[1, 2], 5);
         let command = HEXLOWER.encode(&LoanCommand::PutProduct(Box::new(first.clone())).encode());
         directory.products.push(ProductEntry { id: "7".to_owned(), ledger: 156, command });
         assert_eq!(product_rejection(&directory, &first), None);
-        assert_eq!(product_rejection(&directory, &product(156, &[1, 2, 3], 5)), None);
-        let moved = product_rejection(&directory, &product(156, &[2, 1], 5));
+        assert_eq!(product_rejection(&directory, &sample_product(156, &[1, 2, 3], 5)), None);
+        let moved = product_rejection(&directory, &sample_product(156, &[2, 1], 5));
         assert_eq!(moved, Some(ProductStatus::FundersMustKeepTheirPlace));
         // The book's order of checks: a missing currency, then a changed currency, then other contradictions.
         assert_eq!(
-            product_rejection(&directory, &product(978, &[1], 0)),
+            product_rejection(&directory, &sample_product(978, &[1], 0)),
             Some(ProductStatus::LedgerMustNotChange)
         );
         assert_eq!(
-            product_rejection(&directory, &product(0, &[1], 0)),
+            product_rejection(&directory, &sample_product(0, &[1], 0)),
             Some(ProductStatus::LedgerMustNotBeZero)
         );
         assert_eq!(
-            product_rejection(&directory, &product(156, &[2], 0)),
+            product_rejection(&directory, &sample_product(156, &[2], 0)),
             Some(ProductStatus::PeriodsOutOfRange)
         );
     }

@@ -73,7 +73,7 @@ impl<'a> IdLocationSearch<'a> {
     }
 
     fn record_listing(&mut self, group: GroupId, listing: &IdListing) {
-        let is_current = self.directory.agrees_with(group, listing);
+        let is_current = self.directory.matches_listing_slots(group, listing);
         for entry in &listing.entries {
             let id = entry.object.id;
             if !self.open.contains_key(&id) {
@@ -124,7 +124,7 @@ impl Gateway {
     ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
         let mut shards = BTreeMap::new();
         {
-            let mut cache = self.locations.locked();
+            let mut cache = self.locations.lock_generations();
             wanted.retain(|(id, _)| {
                 let owner = cache.get(kind, *id);
                 shards.extend(owner.map(|owner| (*id, directory.shard_of_owner(owner))));
@@ -135,7 +135,7 @@ impl Gateway {
             return Ok(shards);
         }
         let found = Box::pin(self.run_search(IdLocationSearch::new(directory, wanted), kind, call)).await?;
-        let mut cache = self.locations.locked();
+        let mut cache = self.locations.lock_generations();
         for object in found {
             cache.insert(object);
             shards.insert(object.id, directory.shard_of_owner(object.owner));
@@ -157,7 +157,7 @@ impl Gateway {
         while !search.open.is_empty() {
             for (group, ids) in std::mem::take(&mut search.unsent) {
                 for chunk in ids.chunks(EVENTS_MAX) {
-                    waiting.push((group, Instant::now() + slow_shards.grace(group)));
+                    waiting.push((group, Instant::now() + slow_shards.grace_period(group)));
                     pending.push(self.query_presence(group, locate_query(kind, chunk), call));
                 }
             }

@@ -25,7 +25,7 @@ pub(super) struct CacheGenerations {
 }
 
 impl LocationCache {
-    pub(super) fn locked(&self) -> MutexGuard<'_, CacheGenerations> {
+    pub(super) fn lock_generations(&self) -> MutexGuard<'_, CacheGenerations> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

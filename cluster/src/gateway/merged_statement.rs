@@ -121,7 +121,7 @@ impl ShardPage {
     }
 }
 
-fn add(left: Balances, right: Balances) -> Option<Balances> {
+fn checked_add_balances(left: Balances, right: Balances) -> Option<Balances> {
     Some(Balances {
         debits_pending: left.debits_pending.checked_add(right.debits_pending)?,
         debits_posted: left.debits_posted.checked_add(right.debits_posted)?,
@@ -133,7 +133,7 @@ fn add(left: Balances, right: Balances) -> Option<Balances> {
 /// Sums all parts. Returns `None` if one is unknown or the sum overflows.
 fn sum_parts(parts: impl Iterator<Item = Option<wire::Balances>>) -> Option<wire::Balances> {
     let parts = parts.map(|part| part.map(fen_api::replies::balances));
-    let sum = parts.into_iter().try_fold(Balances::default(), |sum, part| add(sum, part?));
+    let sum = parts.into_iter().try_fold(Balances::default(), |sum, part| checked_add_balances(sum, part?));
     sum.map(|sum| fen_api::replies::balances_message(&sum))
 }
 
@@ -203,9 +203,9 @@ mod tests {
     use fen_api::records;
     use proptest::prelude::*;
 
-    const ACCOUNT: u128 = (u64::MAX as u128) << 64 | 5;
+    const SAMPLE_ACCOUNT_ID: u128 = (u64::MAX as u128) << 64 | 5;
 
-    fn balances(debits: u128) -> wire::Balances {
+    fn balances_with_debits(debits: u128) -> wire::Balances {
         wire::Balances { debits_posted: records::halves(debits), ..wire::Balances::default() }
     }
 
@@ -216,10 +216,10 @@ mod tests {
     }
 
     impl MockShardStatement {
-        fn line(&self, index: usize) -> wire::StatementLine {
+        fn sample_line(&self, index: usize) -> wire::StatementLine {
             let transfer = wire::Transfer {
                 id: records::halves(u128::from(self.number) << 32 | index as u128),
-                debit_account_id: records::halves(ACCOUNT),
+                debit_account_id: records::halves(SAMPLE_ACCOUNT_ID),
                 amount: records::halves(1),
                 timestamp: self.timestamps[index],
                 ..wire::Transfer::default()
@@ -229,12 +229,12 @@ mod tests {
                 record: index as u64,
                 value_on: i32::try_from(self.timestamps[index]).unwrap(),
                 transfer: Some(transfer),
-                balances: Some(balances(index as u128 + 1)),
+                balances: Some(balances_with_debits(index as u128 + 1)),
                 ..wire::StatementLine::default()
             }
         }
 
-        fn page(
+        fn statement_page(
             &self,
             request: &wire::StatementRequest,
             after: Option<&Cursor>,
@@ -250,17 +250,17 @@ mod tests {
                 Some(cursor) => self.timestamps[*index] > cursor.timestamp().get(),
             };
             let all: Vec<usize> = indexes.into_iter().filter(is_after_cursor).collect();
-            let lines: Vec<_> = all.iter().take(limit).map(|index| self.line(*index)).collect();
+            let lines: Vec<_> = all.iter().take(limit).map(|index| self.sample_line(*index)).collect();
             let next = if all.len() > limit { "more".to_owned() } else { String::new() };
             let account = wire::Account {
-                id: records::halves(ACCOUNT),
+                id: records::halves(SAMPLE_ACCOUNT_ID),
                 debits_posted: records::halves(self.timestamps.len() as u128),
                 ..wire::Account::default()
             };
             wire::Statement {
                 account: Some(account),
-                opening: Some(balances(0)),
-                closing: Some(balances(self.timestamps.len() as u128)),
+                opening: Some(balances_with_debits(0)),
+                closing: Some(balances_with_debits(self.timestamps.len() as u128)),
                 lines,
                 next,
                 faults: Vec::new(),
@@ -275,7 +275,7 @@ mod tests {
         valued_on: Option<&RangeInclusive<i32>>,
     ) -> Vec<(u64, u128)> {
         let mut request = wire::StatementRequest {
-            account_id: records::halves(ACCOUNT),
+            account_id: records::halves(SAMPLE_ACCOUNT_ID),
             newest_first,
             ..wire::StatementRequest::default()
         };
@@ -284,7 +284,7 @@ mod tests {
             let cursors = ShardCursors::parse(&request.after).unwrap();
             let part = |shard: &MockShardStatement| {
                 let cursor = cursors.0.get(&shard.number);
-                let page = shard.page(&request, cursor, limit);
+                let page = shard.statement_page(&request, cursor, limit);
                 let before = match cursors.prior_balances_request(shard.number, &request) {
                     None => page.opening,
                     Some(query) => {
@@ -293,7 +293,7 @@ mod tests {
                         };
                         let entry_count =
                             shard.timestamps.iter().filter(|timestamp| **timestamp <= timestamps.max).count();
-                        Some(balances(entry_count as u128))
+                        Some(balances_with_debits(entry_count as u128))
                     }
                 };
                 ShardPage::new(shard.number, cursors.cursor_of_shard(shard.number), before, page)
@@ -301,7 +301,7 @@ mod tests {
             let page = merge_page(shards.iter().map(part).collect(), &request, valued_on, limit).unwrap();
             assert!(page.lines.len() <= limit);
             let entries: u128 = shards.iter().map(|shard| shard.timestamps.len() as u128).sum();
-            assert_eq!(page.closing, Some(balances(entries)));
+            assert_eq!(page.closing, Some(balances_with_debits(entries)));
             assert_eq!(records::wide(page.account.unwrap().debits_posted), entries);
             all.extend(page.lines.iter().map(|line| {
                 (line.transfer.unwrap().timestamp, records::wide(line.balances.unwrap().debits_posted))

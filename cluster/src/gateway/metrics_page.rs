@@ -3,7 +3,7 @@
 //! Counters are updated where the events occur. Group state, such as replica lag, is read at scrape time.
 //! There is one recorder per process.
 
-use super::gauges::{Gauges, format_ms_as_seconds, label};
+use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use crate::node::{NodeContext, payment_latency};
 use crate::shard::proposer::Proposer;
 use fen_api::wire;
@@ -89,7 +89,7 @@ fn register_metric_descriptions() {
 /// Records a completed call, by name and outcome.
 pub(crate) fn count_call(call: String, started: Instant, outcome: &'static str) {
     if payment_latency::is_payment(&call) {
-        payment_latency::record(started.elapsed());
+        payment_latency::record_latency(started.elapsed());
     }
     metrics::histogram!("fen_call_seconds", "call" => call.clone()).record(started.elapsed().as_secs_f64());
     metrics::counter!("fen_calls_total", "call" => call, "outcome" => outcome).increment(1);
@@ -101,13 +101,13 @@ pub(crate) fn count_rejected_connection(reason: &'static str) {
 }
 
 fn group_label(group: u32) -> String {
-    label("group", group)
+    format_extra_label("group", group)
 }
 
 /// Renders all metrics in the Prometheus text format.
 pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     let rendered = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
-    let mut gauges = Gauges { node: context.node.0, text: rendered };
+    let mut gauges = GaugeWriter { node: context.node.0, text: rendered };
     write_group_gauges(context, &mut gauges);
     write_shard_gauges(context, &mut gauges);
     write_health_gauges(context, &mut gauges).await;
@@ -125,7 +125,7 @@ pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
 }
 
 /// Writes the gauges of this node's replicas.
-fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
+fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let wire::StatusReply { node, groups, .. } = context.status();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
         gauges.write_gauge(
@@ -174,7 +174,8 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let lags = groups.iter().flat_map(|status| {
         // The lag of a replica that has not yet responded to a new leader is unknown.
         let known_lags = status.lags.iter().filter(|lag| !lag.is_unheard);
-        known_lags.map(|lag| (group_label(status.group) + &label("member", lag.node), lag.entries))
+        known_lags
+            .map(|lag| (group_label(status.group) + &format_extra_label("member", lag.node), lag.entries))
     });
     gauges.write_gauge(
         "fen_member_lag_entries",
@@ -184,14 +185,14 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
 }
 
 /// Writes the gauges for the shards' queues and skipped commands.
-fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
+fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let directory = context.router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
     gauges.write_gauge(
         "fen_commands_passed_over",
         "Commands in the shard's log that are skipped because they failed an assertion on a quorum \
          of replicas",
-        shards.map(|shard| (group_label(shard), directory.skipped_in(shard).len())),
+        shards.map(|shard| (group_label(shard), directory.skipped_commands_of_shard(shard).len())),
     );
     let proposers = context.router.proposers();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&Proposer) -> u64| {
@@ -214,8 +215,8 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
 }
 
 /// Writes the gauges for group availability and host health.
-async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
-    let health = context.health().await;
+async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
+    let health = context.probe_health().await;
     gauges.write_gauge(
         "fen_group_can_commit",
         "1 if the group has just committed a probe from this node",
@@ -244,7 +245,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     gauges.write_gauge(
         "fen_clock_offset_seconds",
         "How far a peer's clock is ahead of this node's",
-        clocks.map(|(peer, ms)| (label("peer", peer), format_ms_as_seconds(ms))),
+        clocks.map(|(peer, ms)| (format_extra_label("peer", peer), format_ms_as_seconds(ms))),
     );
     gauges.write_gauge(
         "fen_member_stopped",
@@ -258,7 +259,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
         "fen_peer_refused",
         "1 for a peer that this node rejects because its disk is stale or different, or because it \
          was replaced",
-        rejected.into_iter().map(|peer| (label("peer", peer), 1)),
+        rejected.into_iter().map(|peer| (format_extra_label("peer", peer), 1)),
     );
     gauges.write_gauge(
         "fen_archive_behind_seconds",
@@ -284,12 +285,12 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
         );
     }
     gauges.put_single("fen_memory_bytes", "Memory used by the node's process", health.memory_bytes);
-    let release = label("release", env!("CARGO_PKG_VERSION"));
+    let release = format_extra_label("release", env!("CARGO_PKG_VERSION"));
     gauges.put_labelled("fen_build_info", "The release that the node runs; always 1", release, 1);
 }
 
 /// Writes the count and amount of in-flight cross-shard transfers from the shards that this node leads.
-async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
+async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let (mut counts, mut sums) = (Vec::new(), Vec::new());
     for proposer in context.router.proposers() {
         let status = proposer.group().status();
@@ -298,14 +299,16 @@ async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
         }
         let shard_totals = proposer.group().read_local(|machine| {
             let transfers = machine.books().cross_shard_transfers();
-            (transfers.len(), transfers.in_flight())
+            (transfers.len(), transfers.in_flight_totals())
         });
         // A stopped shard is omitted here; its other metrics show that it has stopped.
         let shard_totals = tokio::time::timeout(SCRAPE_TIMEOUT, shard_totals);
         let Ok(Ok((open, in_flight))) = shard_totals.await else { continue };
         let shard = group_label(proposer.group().id().0);
         sums.extend(
-            in_flight.into_iter().map(|(ledger, sum)| (shard.clone() + &label("ledger", ledger), sum)),
+            in_flight
+                .into_iter()
+                .map(|(ledger, sum)| (shard.clone() + &format_extra_label("ledger", ledger), sum)),
         );
         counts.push((shard, open));
     }

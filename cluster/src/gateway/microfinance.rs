@@ -29,7 +29,7 @@ pub(super) fn may_involve_other_shards(operation: &AgreementOrder) -> bool {
     operation.act.microfinance().is_some_and(Action::has_parties)
 }
 
-fn message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
+fn security_message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
     operation.act.microfinance()?.message()
 }
 
@@ -40,7 +40,7 @@ impl Gateway {
         operations: &[AgreementOrder],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if operations.iter().any(|operation| message_of(operation).is_some()) {
+        if operations.iter().any(|operation| security_message_of(operation).is_some()) {
             return Err(ServeError::Rejected(
                 "only the cluster itself can send security messages".to_owned(),
             ));
@@ -61,7 +61,7 @@ impl Gateway {
         let router = &self.context.router;
         let inquiries = courier::preview_replies(router, vec![operation.clone()], call.deadline).await?;
         let replies = courier::preview_replies(router, inquiries, call.deadline).await?;
-        let rejection = replies.iter().find_map(|reply| message_of(reply)?.rejection());
+        let rejection = replies.iter().find_map(|reply| security_message_of(reply)?.rejection());
         if rejection.is_none() {
             courier::submit(router, replies, call.deadline).await?;
         }
@@ -101,7 +101,7 @@ impl Gateway {
             if messages.is_empty() {
                 break;
             }
-            courier::deliver(router, messages, deadline).await?;
+            courier::deliver_security_messages(router, messages, deadline).await?;
         }
         Ok(())
     }
@@ -114,7 +114,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<BTreeMap<usize, AgreementStatus>, ServeError> {
         let (mut rejections, mut new_loans) = (BTreeMap::new(), Vec::new());
-        let shard_of = |account: AccountId| directory.shard_of_owner(OwningCustomer::of(account));
+        let shard_of = |account: AccountId| directory.shard_of_owner(OwningCustomer::from_account(account));
         for (index, operation) in operations.iter().enumerate().filter(|_| directory.shards.len() > 1) {
             let Some(action) = operation.act.microfinance() else { continue };
             let shard = shard_of(operation.account_id);

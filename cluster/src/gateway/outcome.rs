@@ -13,7 +13,7 @@ pub(crate) fn call_outcome_label(response: &Response) -> &'static str {
         (Some("12"), _) | (None, 404 | 405) => UNKNOWN_CALL_LABEL,
         (Some("0"), _) | (None, 200..300) => "answered",
         (Some("8"), _) | (None, 429) => "busy",
-        (None, 503) if response.extensions().get::<rest::Overloaded>().is_some() => "busy",
+        (None, 503) if response.extensions().get::<rest::OverloadMarker>().is_some() => "busy",
         (Some("14"), _) | (None, 500..) => "unavailable",
         _other => "refused",
     }

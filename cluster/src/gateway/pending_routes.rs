@@ -50,7 +50,7 @@ pub(super) struct PendingRoutes {
 
 impl PendingRoutes {
     /// Splits the batch by shard. `partial_reversals` are further events that no shard receives.
-    pub(super) fn split(
+    pub(super) fn split_by_shard(
         &self,
         directory: &Directory,
         records: &[u8],
@@ -73,7 +73,7 @@ impl PendingRoutes {
         let mut start = 0;
         for chain in events.split_inclusive(|event| !event.flags.contains(TransferFlags::LINKED)) {
             let shard = chain.iter().find_map(|event| match owning_slot(event) {
-                Some(slot) => directory.shard_of(slot),
+                Some(slot) => directory.shard_of_slot(slot),
                 None => self.found.get(&event.pending_id).copied(),
             });
             if let Some(shard) = shard {
@@ -99,7 +99,7 @@ fn shards_serving_records(
     let selected = matches.iter().filter(|(_, record)| select(record));
     selected
         .map(|(group, record)| {
-            owning_slot(record).and_then(|slot| directory.shard_of(slot)).unwrap_or(*group)
+            owning_slot(record).and_then(|slot| directory.shard_of_slot(slot)).unwrap_or(*group)
         })
         .collect()
 }
@@ -268,7 +268,7 @@ impl Gateway {
         let body = Bytes::copy_from_slice(rejected.iter().map(void).collect::<Vec<_>>().as_bytes());
         let mut submissions = Vec::new();
         for shard in &directory.shards {
-            submissions.push(self.submit_to(
+            submissions.push(self.submit_to_shard(
                 GroupId(shard.group),
                 kind::CREATE_TRANSFERS,
                 body.clone(),

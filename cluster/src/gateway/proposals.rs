@@ -10,7 +10,7 @@ use super::{CallContext, Gateway};
 use crate::directory::command_content::{CommandContent, DecodedProposal, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
-use crate::node::access::{forbidden, known_grants_version};
+use crate::node::access::{forbidden_error, known_grants_version};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -59,7 +59,7 @@ struct ProposalReader<'a> {
 
 impl ProposalReader<'_> {
     fn is_enforced(&self) -> bool {
-        self.directory.access.mode() == EnforcementMode::Closed
+        self.directory.access.enforcement_mode() == EnforcementMode::Closed
     }
 
     fn is_maker(&self, proposal: &Proposal) -> bool {
@@ -111,9 +111,9 @@ impl ProposalReader<'_> {
         let (Some(principal), true) = (self.principal, self.is_enforced()) else {
             return !self.is_enforced();
         };
-        let facts = GatewayFacts::of(self.directory);
+        let facts = GatewayFacts::from_directory(self.directory);
         let is_authorized = content.is_none_or(|content| {
-            content.authorise(&facts.authoriser(Some(principal), ApprovalRole::Checker)).is_ok()
+            content.authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker)).is_ok()
         });
         self.directory.access.may_decide(proposal, principal).is_ok() && is_authorized
     }
@@ -123,15 +123,15 @@ impl ProposalReader<'_> {
             || self.may_approve(proposal, content)
     }
 
-    fn view(
+    fn build_proposal_view(
         &self,
         (proposal, decoded): (&Proposal, Option<&DecodedProposal>),
         lookups: &VisibleAccountsAndLoans,
         now: u64,
         effects: impl FnOnce() -> Vec<ProposalEffect>,
     ) -> ProposalView {
-        let content = decoded.and_then(DecodedProposal::content);
-        let subjects = content.as_ref().map(AffectedObjects::of);
+        let content = decoded.and_then(DecodedProposal::command_content);
+        let subjects = content.as_ref().map(AffectedObjects::from_command);
         if !self.can_view(proposal, subjects.as_ref(), lookups) {
             let (text, reason, content) =
                 (HIDDEN_CONTENT_PLACEHOLDER.to_owned(), String::new(), String::new());
@@ -158,7 +158,7 @@ impl ProposalReader<'_> {
 
 impl Gateway {
     /// Returns all proposals, redacted for the caller.
-    pub(super) async fn proposals(&self, call: &CallContext) -> Result<AccessReply, ServeError> {
+    pub(super) async fn list_proposals(&self, call: &CallContext) -> Result<AccessReply, ServeError> {
         self.authorize_current(Operation::ReadProposals)?;
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let caller = Caller::current();
@@ -185,15 +185,17 @@ impl Gateway {
             |proposal: &Proposal| can_read && (is_scoped || proposal.status_at(now) == "waiting");
         let subjects = decoded.iter().filter(|(proposal, _)| needs_lookup(proposal));
         let subjects: Vec<AffectedObjects> = subjects
-            .filter_map(|(_, decoded)| Some(AffectedObjects::of(&decoded.as_ref()?.content()?)))
+            .filter_map(|(_, decoded)| {
+                Some(AffectedObjects::from_command(&decoded.as_ref()?.command_content()?))
+            })
             .collect();
         let lookups = self.look_up_subjects(&subjects, call).await;
         let views = decoded.iter().map(|(proposal, decoded)| {
-            let effects = || match decoded.as_ref().and_then(DecodedProposal::content) {
-                Some(content) => self.effects_of(&content, &lookups),
+            let effects = || match decoded.as_ref().and_then(DecodedProposal::command_content) {
+                Some(content) => self.proposal_effects(&content, &lookups),
                 None => grant_effects(&directory, proposal),
             };
-            reader.view((proposal, decoded.as_ref()), &lookups, now, effects)
+            reader.build_proposal_view((proposal, decoded.as_ref()), &lookups, now, effects)
         });
         Ok(AccessReply::Proposals(views.collect()))
     }
@@ -207,22 +209,22 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let Some(proposal) = directory.access.proposals().get(id) else { return Ok(()) };
-        if directory.access.mode() != EnforcementMode::Closed || proposal.by == *principal {
+        if directory.access.enforcement_mode() != EnforcementMode::Closed || proposal.by == *principal {
             return Ok(());
         }
         let (decoded, facts) =
-            (DecodedProposal::decode(&proposal.content).ok(), GatewayFacts::of(&directory));
-        let content = decoded.as_ref().and_then(DecodedProposal::content);
+            (DecodedProposal::decode(&proposal.content).ok(), GatewayFacts::from_directory(&directory));
+        let content = decoded.as_ref().and_then(DecodedProposal::command_content);
         content
             .map_or(Ok(()), |content| {
-                content.authorise(&facts.authoriser(Some(principal), ApprovalRole::Checker))
+                content.authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker))
             })
-            .map_err(forbidden)
+            .map_err(forbidden_error)
     }
 
     /// Approves a proposal as the checker and executes it immediately. A retry executes it again, which is
     /// idempotent because commands carry ids.
-    pub(super) async fn approve(
+    pub(super) async fn approve_proposal(
         &self,
         id: u64,
         hash: String,
@@ -242,8 +244,8 @@ impl Gateway {
             Some(DecodedProposal::decode(&proposal.content).map_err(ServeError::Rejected)?)
         };
         let mut allowed = None;
-        if let Some(content) = decoded.as_ref().and_then(DecodedProposal::content)
-            && directory.access.mode() == EnforcementMode::Closed
+        if let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content)
+            && directory.access.enforcement_mode() == EnforcementMode::Closed
         {
             let authorization = Box::pin(self.authorise_daily_limit(
                 &directory,
@@ -252,7 +254,7 @@ impl Gateway {
                 call,
             ));
             let (decision, daily_allowance) = authorization.await?;
-            decision.map_err(forbidden)?;
+            decision.map_err(forbidden_error)?;
             allowed = daily_allowance;
         }
         if let Err(error) =
@@ -282,7 +284,7 @@ impl Gateway {
         let maker =
             Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants_version(&directory)));
         maker.set_allowance(allowed);
-        let outcome = match Box::pin(maker.scope(self.execute_approved(decoded, call))).await {
+        let outcome = match Box::pin(maker.run_in_scope(self.execute_approved(decoded, call))).await {
             Err(
                 ServeError::Rejected(text)
                 | ServeError::Forbidden(text)

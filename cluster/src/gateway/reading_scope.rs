@@ -14,7 +14,7 @@
 use super::Gateway;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
-use crate::node::access::forbidden;
+use crate::node::access::forbidden_error;
 use crate::shard::caller::Caller;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
@@ -44,7 +44,7 @@ fn product_of_account(account: Option<wire::Uint128>) -> Option<u64> {
 pub(super) fn loan_ledger_and_product(directory: &Directory, document: &str) -> (u32, u128) {
     let document: serde_json::Value = serde_json::from_str(document).unwrap_or_default();
     let product = document["product_id"].as_str().and_then(|id| id.parse().ok()).unwrap_or(0);
-    (directory.product(product).map_or(0, |product| product.ledger), product)
+    (directory.latest_product(product).map_or(0, |product| product.ledger), product)
 }
 
 impl Gateway {
@@ -54,7 +54,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         let permissions = directory.access.permission_table().get(&principal)?;
         let (permission, is_enforced) =
-            (operation.permission(), directory.access.mode() == EnforcementMode::Closed);
+            (operation.permission(), directory.access.enforcement_mode() == EnforcementMode::Closed);
         let is_limited =
             is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
         if !is_limited {
@@ -63,10 +63,11 @@ impl Gateway {
         let mut scope = ReadingScope { directory, principal, operation, products: None };
         let all =
             scope.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
-        let hidden =
-            |(ledger, product): &(u32, u128)| scope.allows(*ledger, 0) && !scope.allows(*ledger, *product);
+        let hidden = |(ledger, product): &(u32, u128)| {
+            scope.allows_ledger_and_product(*ledger, 0) && !scope.allows_ledger_and_product(*ledger, *product)
+        };
         if all.clone().any(|product| hidden(&product)) {
-            let visible = all.filter(|(ledger, product)| scope.allows(*ledger, *product));
+            let visible = all.filter(|(ledger, product)| scope.allows_ledger_and_product(*ledger, *product));
             scope.products = Some(visible.map(|(_, product)| product_bits(product)).collect());
         }
         Some(scope)
@@ -97,7 +98,7 @@ impl ReadingScope {
     }
 
     /// Returns whether data of this ledger and product may be read. Zero means none.
-    pub(super) fn allows(&self, ledger: u32, product: u128) -> bool {
+    pub(super) fn allows_ledger_and_product(&self, ledger: u32, product: u128) -> bool {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
         let coverage =
             self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
@@ -109,7 +110,7 @@ impl ReadingScope {
         let all =
             self.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
         let mut visible: Vec<u128> = all
-            .filter(|(ledger, product)| self.allows(*ledger, *product))
+            .filter(|(ledger, product)| self.allows_ledger_and_product(*ledger, *product))
             .map(|(_, product)| product)
             .collect();
         visible.sort_unstable();
@@ -123,7 +124,11 @@ impl ReadingScope {
         let covers_all_ledgers = |permissions: &EffectivePermissions| {
             permissions.permitted_ledgers(self.operation.permission()).is_none()
         };
-        if ledger == 0 { self.permissions().is_some_and(covers_all_ledgers) } else { self.allows(ledger, 0) }
+        if ledger == 0 {
+            self.permissions().is_some_and(covers_all_ledgers)
+        } else {
+            self.allows_ledger_and_product(ledger, 0)
+        }
     }
 
     /// Returns whether a transfer may be read: its ledger must be in scope, and for a loan posting also the
@@ -133,7 +138,7 @@ impl ReadingScope {
             let product = self.products.as_ref().zip(product_of_account(account));
             product.is_none_or(|(visible, product)| visible.contains(&product))
         };
-        self.allows(transfer.ledger, 0)
+        self.allows_ledger_and_product(transfer.ledger, 0)
             && is_visible(transfer.debit_account_id)
             && is_visible(transfer.credit_account_id)
     }
@@ -144,7 +149,9 @@ impl ReadingScope {
         let is_requested = |ledger: u32| ledgers.is_empty() || ledgers.contains(&ledger);
         let is_hidden = |entry: &ProductEntry| {
             let product = entry.id.parse().unwrap_or(0);
-            is_requested(entry.ledger) && self.allows(entry.ledger, 0) && !self.allows(entry.ledger, product)
+            is_requested(entry.ledger)
+                && self.allows_ledger_and_product(entry.ledger, 0)
+                && !self.allows_ledger_and_product(entry.ledger, product)
         };
         if self.products.is_some() && self.directory.products.iter().any(is_hidden) {
             return Err(self.out_of_scope("all products, which this request covers"));
@@ -155,13 +162,13 @@ impl ReadingScope {
     /// Returns the error for a target outside the caller's grants.
     pub(super) fn out_of_scope(&self, target: &str) -> ServeError {
         let (principal, operation, target) = (self.principal.clone(), self.operation, target.to_owned());
-        forbidden(AccessDenial::OutOfScope { principal, operation, subject: target })
+        forbidden_error(AccessDenial::OutOfScope { principal, operation, subject: target })
     }
 
     /// Resolves the ledger to which a query over all customers is restricted.
     pub(super) fn resolve_ledger_filter(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
         let scope_error = |target: String| {
-            forbidden(AccessDenial::OutOfScope {
+            forbidden_error(AccessDenial::OutOfScope {
                 principal: self.principal.clone(),
                 operation: self.operation,
                 subject: target,
@@ -171,7 +178,7 @@ impl ReadingScope {
             .permissions()
             .and_then(|permissions| permissions.permitted_ledgers(self.operation.permission()));
         match (requested.filter(|ledger| *ledger != 0), granted_ledgers.as_deref()) {
-            (Some(ledger), _) if self.allows(ledger, 0) => Ok(Some(ledger)),
+            (Some(ledger), _) if self.allows_ledger_and_product(ledger, 0) => Ok(Some(ledger)),
             (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
             (None, None) => Ok(None),
             (None, Some([only])) => Ok(Some(*only)),
@@ -202,11 +209,11 @@ impl ReadingScope {
     /// Returns whether the loan in this document may be read.
     pub(super) fn allows_loan(&self, document: &str) -> bool {
         let (ledger, product) = loan_ledger_and_product(&self.directory, document);
-        product != 0 && self.allows(ledger, product)
+        product != 0 && self.allows_ledger_and_product(ledger, product)
     }
 
     /// Returns whether a product's totals may be read.
     pub(super) fn allows_product(&self, product: Option<wire::Uint128>, ledger: u32) -> bool {
-        self.allows(ledger, records::wide(product))
+        self.allows_ledger_and_product(ledger, records::wide(product))
     }
 }

@@ -40,13 +40,13 @@ use std::sync::Arc;
 /// The status of each payment, by transfer id.
 pub(super) type PaymentStatusesById = BTreeMap<u128, CreateTransferStatus>;
 
-pub(super) fn receivable_of(order: &AgreementOrder) -> Option<&ReceivableOrder> {
+pub(super) fn receivable_order_of(order: &AgreementOrder) -> Option<&ReceivableOrder> {
     order.act.receivable()
 }
 
 /// Returns the accounts that an agreement command refers to.
-pub(super) fn accounts_of(order: &AgreementOrder) -> Vec<AccountId> {
-    let assignment = receivable_of(order).and_then(|order| order.act.assignment());
+pub(super) fn referenced_accounts(order: &AgreementOrder) -> Vec<AccountId> {
+    let assignment = receivable_order_of(order).and_then(|order| order.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     std::iter::once(order.account_id).chain(holders).collect()
 }
@@ -58,12 +58,12 @@ pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
 
 /// Returns whether a command sells a part, which may require a cross-shard payment.
 pub(super) fn is_sale(order: &AgreementOrder) -> bool {
-    receivable_of(order).is_some_and(|order| order.act.sale().is_some())
+    receivable_order_of(order).is_some_and(|order| order.act.sale().is_some())
 }
 
 fn is_paid(status: CreateTransferStatus) -> bool {
     #[cfg(feature = "planted")]
-    if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::ClaimWithoutMoney) {
+    if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::ClaimWithoutMoney) {
         return true;
     }
     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists)
@@ -79,10 +79,10 @@ fn set_status(result: &mut wire::Result, status: AgreementStatus) {
 /// payment itself.
 fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder) -> bool {
     let is_local = |account| match home(account) {
-        Home::Slot(slot) => directory.shard_of(slot) == Some(group),
+        Home::Slot(slot) => directory.shard_of_slot(slot) == Some(group),
         Home::Everywhere | Home::Inherited => true,
     };
-    let assignment = receivable_of(order).and_then(|order| order.act.assignment());
+    let assignment = receivable_order_of(order).and_then(|order| order.act.assignment());
     assignment.is_none_or(|assignment| is_local(assignment.from) && is_local(assignment.to))
 }
 
@@ -95,7 +95,7 @@ impl Gateway {
         mut orders: Vec<AgreementOrder>,
         call: &CallContext,
     ) -> Result<Vec<AgreementOrder>, ServeError> {
-        let receivables = || orders.iter().filter_map(|order| Some((order, receivable_of(order)?)));
+        let receivables = || orders.iter().filter_map(|order| Some((order, receivable_order_of(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
             return Err(ServeError::Rejected(
                 "receivable payments can only be settled by the cluster itself".to_owned(),
@@ -118,16 +118,18 @@ impl Gateway {
             .filter(|(order, _)| order.account_id.is_zero())
             .map(|(_, order)| order.receivable_id);
         let unknown: BTreeSet<u128> = unknown.collect();
-        let debtors = self.debtors(unknown.into_iter().collect(), call).await?;
+        let debtors = self.look_up_debtors(unknown.into_iter().collect(), call).await?;
         for order in &mut orders {
-            if let Some(debtor) = receivable_of(order).and_then(|order| debtors.get(&order.receivable_id))
+            if let Some(debtor) =
+                receivable_order_of(order).and_then(|order| debtors.get(&order.receivable_id))
                 && order.account_id.is_zero()
             {
                 order.account_id = *debtor;
             }
         }
-        let receivables =
-            orders.iter().filter_map(|order| Some((order.account_id, new_holder(receivable_of(order)?)?)));
+        let receivables = orders
+            .iter()
+            .filter_map(|order| Some((order.account_id, new_holder(receivable_order_of(order)?)?)));
         let accounts: BTreeSet<u128> =
             receivables.flat_map(|(debtor, holder)| [debtor.get(), holder.get()]).collect();
         let ledgers = self.fetch_account_currencies(accounts, call).await?;
@@ -153,11 +155,11 @@ impl Gateway {
         if directory.shards.len() < 2 {
             return Ok(BTreeMap::new());
         }
-        self.debtors(ids.into_iter().collect(), &call.leaders_only()).await
+        self.look_up_debtors(ids.into_iter().collect(), &call.leaders_only()).await
     }
 
     /// Returns the debtor of each claim.
-    async fn debtors(
+    async fn look_up_debtors(
         &self,
         ids: Vec<u128>,
         call: &CallContext,
@@ -193,7 +195,8 @@ impl Gateway {
     ) -> Result<BTreeMap<u128, u32>, ServeError> {
         let ids = accounts.iter().map(|id| records::halves(*id).unwrap_or_default()).collect();
         let ids = wire::Ids { ids };
-        let found = Arc::new(Caller::cluster()).scope(self.lookup_accounts(&ids, call)).await?.found;
+        let found =
+            Arc::new(Caller::cluster_internal()).run_in_scope(self.lookup_accounts(&ids, call)).await?.found;
         let ledgers = accounts.into_iter().zip(found);
         Ok(ledgers.filter_map(|(id, found)| Some((id, found.account?.ledger))).collect())
     }
@@ -210,7 +213,7 @@ impl Gateway {
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
-            let payment = receivable_of(&order).and_then(|order| payments.get(&order.act.sale()?));
+            let payment = receivable_order_of(&order).and_then(|order| payments.get(&order.act.sale()?));
             match payment {
                 Some(status) if is_paid(*status) => {}
                 Some(rejected) => set_status(result, AgreementStatus::Payment(*rejected)),
@@ -338,7 +341,7 @@ impl Gateway {
                 }
                 count += due.len();
                 let settlement = self.pay_and_settle(group, &due, call);
-                payments.extend(Arc::new(Caller::cluster()).scope(settlement).await?);
+                payments.extend(Arc::new(Caller::cluster_internal()).run_in_scope(settlement).await?);
             }
             if count == 0 {
                 return Ok(payments);
@@ -367,7 +370,7 @@ impl Gateway {
             let Some(value_on) = days.get(&payment.id.get()).copied() else { continue };
             for account_id in [payment.debit_account_id, payment.credit_account_id] {
                 let Home::Slot(slot) = home(account_id) else { continue };
-                let Some(group) = directory.shard_of(slot) else { continue };
+                let Some(group) = directory.shard_of_slot(slot) else { continue };
                 let action =
                     AgreementAction::ValueTransfer { transfer_id: payment.id, value_on, correction: None };
                 let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
@@ -414,7 +417,7 @@ impl Gateway {
         let is_posted = |payment: &&Transfer| payments.get(&payment.id.get()).copied().is_some_and(is_paid);
         self.set_value_dates(due.iter().filter(is_due).filter(is_posted).collect(), call).await?;
         let body = Bytes::from(AgreementCommand::Orders(orders).encode());
-        self.submit_to(group, kind::AGREEMENTS, body, call).await?;
+        self.submit_to_shard(group, kind::AGREEMENTS, body, call).await?;
         Ok(payments)
     }
 }

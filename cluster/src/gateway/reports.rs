@@ -31,7 +31,7 @@ struct DocumentOwner {
 }
 
 impl DocumentOwner {
-    fn account(&self) -> Option<u128> {
+    fn parse_account_id(&self) -> Option<u128> {
         self.account_id.as_ref()?.parse().ok()
     }
 }
@@ -55,7 +55,8 @@ fn audit_subject(report: &Report) -> String {
 /// currency. A customer spans all currencies, but the limits are in one.
 fn hide_limits(scope: &ReadingScope, json: &mut String) {
     let Ok(mut agreements) = serde_json::from_str::<AgreementsResponse>(json) else { return };
-    let Some(customer) = agreements.customer.as_mut().filter(|customer| !scope.allows(customer.ledger, 0))
+    let Some(customer) =
+        agreements.customer.as_mut().filter(|customer| !scope.allows_ledger_and_product(customer.ledger, 0))
     else {
         return;
     };
@@ -73,7 +74,7 @@ fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, Ser
 
 impl Gateway {
     /// Runs a report, filtered by the caller's grants.
-    pub(super) async fn report(
+    pub(super) async fn run_visible_report(
         &self,
         report: &Report,
         call: &CallContext,
@@ -114,13 +115,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let owner = |json: &str| serde_json::from_str::<DocumentOwner>(json).unwrap_or_default();
-        let accounts = pages.iter().flatten().flatten().filter_map(|json| owner(json).account());
+        let accounts = pages.iter().flatten().flatten().filter_map(|json| owner(json).parse_account_id());
         let ledgers = self.fetch_account_currencies(accounts.collect(), call).await?;
         for document in pages.iter_mut().flatten() {
             let is_out_of_scope = |json: &mut String| {
                 let owner = owner(json);
-                let ledger = owner.ledger.or_else(|| ledgers.get(&owner.account()?).copied());
-                !ledger.is_some_and(|ledger| scope.allows(ledger, 0))
+                let ledger = owner.ledger.or_else(|| ledgers.get(&owner.parse_account_id()?).copied());
+                !ledger.is_some_and(|ledger| scope.allows_ledger_and_product(ledger, 0))
             };
             drop(document.take_if(is_out_of_scope));
         }
@@ -129,7 +130,7 @@ impl Gateway {
 
     /// Returns a statement page: from one shard for a customer account, or from all shards for one of the
     /// bank's own accounts.
-    pub(crate) async fn statement(
+    pub(crate) async fn read_statement_page(
         &self,
         request: wire::StatementRequest,
         call: &CallContext,
@@ -253,13 +254,13 @@ impl Gateway {
         }
         let mut lines = balance.into_lines();
         if let Some(scope) = self.read_scope(Operation::ReadSums) {
-            lines.retain(|line| scope.allows(line.ledger, 0));
+            lines.retain(|line| scope.allows_ledger_and_product(line.ledger, 0));
         }
         Ok(wire::GeneralLedger { lines: lines.iter().map(reports::line_message).collect() })
     }
 
     /// Returns the loan portfolio of all shards.
-    pub(crate) async fn portfolio(&self, call: &CallContext) -> Result<Portfolio, ServeError> {
+    pub(crate) async fn read_loan_portfolio(&self, call: &CallContext) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
         let scope = self.read_scope(Operation::ReadSums);
         for (_group, mut part) in self.query_all_as::<wire::Portfolio>(&ShardQuery::Portfolio, call).await? {
@@ -277,7 +278,7 @@ impl Gateway {
 
     /// Returns the day-end status across all shards.
     pub(crate) async fn day_end_status(&self, call: &CallContext) -> Result<DayEndStatus, ServeError> {
-        merge_day_ends(self.query_all(&ShardQuery::DayEndStatus, call).await?)
+        merge_day_ends(self.query_all_shards(&ShardQuery::DayEndStatus, call).await?)
     }
 
     /// Returns the day-end status of the shards that are not down. Clients read the business date from it before

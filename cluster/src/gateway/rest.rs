@@ -54,9 +54,9 @@ const NUMBER_ENCODING_HEADER: &str = "fen-numbers";
 const ACCOUNT_ENTRIES_LIMIT_DEFAULT: &str = "100";
 
 /// Builds the router for all REST paths.
-pub(crate) fn routes(gateway: Gateway) -> Router {
+pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
     let reports = Report::REST_ROUTES.iter().fold(Router::new(), |router, route| {
-        let handler = move |gateway, path, query, headers| report(route, gateway, path, query, headers);
+        let handler = move |gateway, path, query, headers| serve_report(route, gateway, path, query, headers);
         router.route(route.path, get(handler))
     });
     // Loan events share one route, whose name in metrics and in the audit trail is released.
@@ -71,7 +71,10 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .route("/v1/accounts/{id}", lookup_route("lookup_positions"))
         .route("/v1/accounts/{id}/transfers", account_entries_route("get_account_transfers"))
         .route("/v1/accounts/{id}/balances", account_entries_route("get_account_balances"))
-        .route("/v1/accounts/{id}/statement", json_route(parameters::STATEMENT, reports::account_statement))
+        .route(
+            "/v1/accounts/{id}/statement",
+            json_route(parameters::STATEMENT_PARAMETERS, reports::account_statement),
+        )
         .route("/v1/transfers", command_route("create_transfers"))
         .route("/v1/transfers/{id}", lookup_route("lookup_transfers"))
         .route("/v1/limits", command_route("set_limits"))
@@ -88,13 +91,13 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .route("/v1/day-ends", json_route(&[], reports::day_end_status).merge(command_route("day_end")))
         .route("/v1/feed", get(reports::stream_change_feed))
         .route("/v1/general-ledger", json_route(parameters::GENERAL_LEDGER, reports::general_ledger))
-        .route("/v1/portfolio", json_route(&[], reports::portfolio))
+        .route("/v1/portfolio", json_route(&[], reports::serve_portfolio))
         .route(
             "/v1/search/transfers",
             json_route(parameters::SEARCH_TRANSFERS, history::handle_transfer_search),
         )
         .route("/v1/search/accounts", json_route(parameters::SEARCH_ACCOUNTS, history::handle_account_search))
-        .route("/v1/turnover", json_route(parameters::TURNOVER, history::turnover))
+        .route("/v1/turnover", json_route(parameters::TURNOVER_PARAMETERS, history::serve_turnover))
         .route("/v1/export/transfers", get(history::export_transfers))
         .route("/v1/export/accounts", get(history::export_accounts))
         .route(
@@ -114,7 +117,7 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .layer(from_fn(apply_number_encoding))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .method_not_allowed_fallback(async || {
-            error(
+            error_response_for_status(
                 StatusCode::METHOD_NOT_ALLOWED,
                 "",
                 "method not allowed for this path: see /v1/openapi.json",
@@ -151,32 +154,32 @@ fn bank_routes() -> Router<Gateway> {
         )
         .route(
             "/v1/accounting/journal",
-            workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::journal),
+            workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::serve_journal),
         )
         .route("/v1/customers/search", post_route(customers::search_customers))
         .route("/v1/transfers/{id}/description", description)
-        .route("/v1/proposals", json_route(parameters::PROPOSALS, access::list_proposals))
+        .route("/v1/proposals", json_route(parameters::PROPOSAL_LIST_PARAMETERS, access::list_proposals))
         .route("/v1/proposals/{id}", json_route(&[], access::lookup_proposal))
-        .route("/v1/proposals/{id}/approve", post_route(access::approve))
-        .route("/v1/proposals/{id}/withdraw", post_route(access::withdraw))
+        .route("/v1/proposals/{id}/approve", post_route(access::handle_approve_proposal))
+        .route("/v1/proposals/{id}/withdraw", post_route(access::handle_withdraw_proposal))
         .route(
             "/v1/grants",
             json_route(&[], access::list_grants).merge(post_route(access::handle_grant_role)),
         )
         .route("/v1/grants/revoke", post_route(access::handle_revoke_role))
-        .route("/v1/audit", json_route(parameters::AUDIT, access::query_audit_stream))
+        .route("/v1/audit", json_route(parameters::AUDIT_PARAMETERS, access::query_audit_stream))
         .route("/v1/accounts/{id}/documents/statement", statement)
         .route(
             "/v1/loans/{what}/documents/schedule",
-            workflow_get_route(parameters::DOCUMENT, workflows::download_schedule),
+            workflow_get_route(parameters::DOCUMENT_PARAMETERS, workflows::download_schedule),
         )
         .route(
             "/v1/loans/{what}/documents/reminder",
-            workflow_get_route(parameters::DOCUMENT, workflows::download_reminder),
+            workflow_get_route(parameters::DOCUMENT_PARAMETERS, workflows::download_reminder),
         )
         .route(
             "/v1/transfers/{id}/documents/receipt",
-            workflow_get_route(parameters::DOCUMENT, workflows::download_receipt),
+            workflow_get_route(parameters::DOCUMENT_PARAMETERS, workflows::download_receipt),
         )
         .route("/v1/payment-files", files)
         .route("/v1/payment-files/{id}", workflow_get_route(&[], workflows::lookup_file))
@@ -195,7 +198,11 @@ async fn apply_number_encoding(request: Request, next: Next) -> Response {
         None => return next.run(request).await,
         Some(b"text") => {}
         Some(_) => {
-            return error(StatusCode::BAD_REQUEST, "Fen-Numbers", "the only supported value is `text`");
+            return error_response_for_status(
+                StatusCode::BAD_REQUEST,
+                "Fen-Numbers",
+                "the only supported value is `text`",
+            );
         }
     }
     let (mut parts, body) = next.run(request).await.into_parts();
@@ -213,7 +220,11 @@ async fn apply_number_encoding(request: Request, next: Next) -> Response {
     let body_text =
         to_bytes(body, usize::MAX).await.ok().and_then(|bytes| String::from_utf8(bytes.into()).ok());
     let Some(text) = body_text else {
-        return error(StatusCode::SERVICE_UNAVAILABLE, "", "the response was interrupted: retry the request");
+        return error_response_for_status(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "",
+            "the response was interrupted: retry the request",
+        );
     };
     parts.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(parts, Body::from(quote_large_numbers(&text)))
@@ -226,12 +237,12 @@ fn call_from_headers(headers: &HeaderMap) -> CallContext {
     CallContext::with_consistency(timeout, text(READ_KEY))
 }
 
-fn json(status: StatusCode, body: String) -> Response {
+fn json_response_with_status(status: StatusCode, body: String) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
 /// Builds an error response with the code that the HTTP status implies.
-pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
+pub(crate) fn error_response_for_status(status: StatusCode, field: &str, reason: &str) -> Response {
     let code = match status.as_u16() {
         401 => ErrorCode::Unauthenticated,
         403 => ErrorCode::PermissionDenied,
@@ -258,7 +269,7 @@ fn coded_error(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -
         body.push_str(&value.to_string());
     }
     body.push_str("}}");
-    let mut response = json(status, body);
+    let mut response = json_response_with_status(status, body);
     response.headers_mut().extend(code_headers(code));
     response
 }
@@ -269,23 +280,23 @@ pub(crate) async fn not_found(headers: HeaderMap) -> Response {
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
         return tonic::Status::unimplemented("unknown method").into_http();
     }
-    error(StatusCode::NOT_FOUND, "", "unknown path; /v1/openapi.json lists all paths")
+    error_response_for_status(StatusCode::NOT_FOUND, "", "unknown path; /v1/openapi.json lists all paths")
 }
 
 /// A response extension that marks a retryable error as caused by overload. Clients get the same status when
 /// there is no leader; this lets metrics distinguish the two.
 #[derive(Clone, Copy)]
-pub(super) struct Overloaded;
+pub(super) struct OverloadMarker;
 
 /// Builds the response to a request that was shed.
-pub(super) fn overloaded() -> Response {
+pub(super) fn overloaded_response() -> Response {
     error_response(&ExecuteError::Serve(ServeError::Busy))
 }
 
 fn error_response(failure: &ExecuteError) -> Response {
     let failure = match failure {
         ExecuteError::Invalid(invalid) => {
-            return error(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason);
+            return error_response_for_status(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason);
         }
         ExecuteError::Serve(failure) => failure,
     };
@@ -307,18 +318,18 @@ fn error_response(failure: &ExecuteError) -> Response {
         response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(OVERLOAD_RETRY_DELAY_MS));
     }
     if *failure == ServeError::Busy {
-        response.extensions_mut().insert(Overloaded);
+        response.extensions_mut().insert(OverloadMarker);
     }
     response
 }
 
 /// Executes a command and returns its reply line.
-async fn dispatch(
+async fn execute_to_reply_line(
     gateway: &Gateway,
     command: ParsedCommand,
     call: &CallContext,
 ) -> Result<String, ExecuteError> {
-    Box::pin(gateway.dispatch(command?, call)).await
+    Box::pin(gateway.dispatch_command(command?, call)).await
 }
 
 /// Executes a command and converts its reply line to a response with `render`.
@@ -329,7 +340,7 @@ async fn execute_command(
     render: impl FnOnce(String) -> Response,
 ) -> Response {
     let call = call_from_headers(headers);
-    match dispatch(gateway, command, &call).await {
+    match execute_to_reply_line(gateway, command, &call).await {
         Err(reason) => error_response(&reason),
         Ok(reply) => {
             let mut response = render(reply);
@@ -342,7 +353,7 @@ async fn execute_command(
 }
 
 fn ok_json(reply: String) -> Response {
-    json(StatusCode::OK, reply)
+    json_response_with_status(StatusCode::OK, reply)
 }
 
 /// Responds with the single result of a reply, or 404 if there is none.
@@ -350,8 +361,8 @@ fn single_result(reply: &str) -> Response {
     let results =
         reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
     match results {
-        Some(result) if result != "null" => json(StatusCode::OK, result.to_owned()),
-        _nothing => error(StatusCode::NOT_FOUND, "id", "no record has this id"),
+        Some(result) if result != "null" => json_response_with_status(StatusCode::OK, result.to_owned()),
+        _nothing => error_response_for_status(StatusCode::NOT_FOUND, "id", "no record has this id"),
     }
 }
 
@@ -366,7 +377,7 @@ async fn handle_exec_line(
 ) -> Response {
     match std::str::from_utf8(&body) {
         Ok(line) => execute_command(&gateway, &headers, commands::from_line(line), ok_json).await,
-        Err(_) => error(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
+        Err(_) => error_response_for_status(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
     }
 }
 
@@ -404,7 +415,7 @@ fn json_route(
                     headers: HeaderMap| {
             let call = &call_from_headers(&headers);
             let id = path.iter().next().map_or("", |(_, id)| id);
-            let result = match ReportQuery::of(query.as_deref(), parameters) {
+            let result = match ReportQuery::from_query_string(query.as_deref(), parameters) {
                 Ok(query) => {
                     handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &[] })
                         .await
@@ -426,7 +437,7 @@ fn post_route(handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>) 
                     FullBody(body): FullBody| {
             let call = &call_from_headers(&headers);
             let id = path.iter().next().map_or("", |(_, id)| id);
-            let result = match ReportQuery::of(query.as_deref(), &[]) {
+            let result = match ReportQuery::from_query_string(query.as_deref(), &[]) {
                 Ok(query) => {
                     handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &body })
                         .await
@@ -445,7 +456,7 @@ async fn list_of_account(
     account: u128,
     command: ParsedCommand,
 ) -> Result<Option<String>, ExecuteError> {
-    let reply = dispatch(gateway, command, call).await?;
+    let reply = execute_to_reply_line(gateway, command, call).await?;
     if reply.ends_with("\"results\":[]}") {
         let ids = super::execute::to_wire_ids(std::iter::once(account));
         if gateway.lookup_accounts(&ids, call).await?.found.iter().all(|found| found.account.is_none()) {
@@ -463,7 +474,7 @@ async fn loan_event(
 ) -> Response {
     if !fen_json::loans::LOAN_OPS.contains(&op.as_str()) {
         let known_ops = fen_json::loans::LOAN_OPS.join(", ");
-        return error(
+        return error_response_for_status(
             StatusCode::NOT_FOUND,
             "op",
             &format!("unknown loan event; expected one of {known_ops}"),
@@ -487,7 +498,7 @@ fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
                     Path(id): Path<String>,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
-            match ReportQuery::of(query.as_deref(), &[]) {
+            match ReportQuery::from_query_string(query.as_deref(), &[]) {
                 Ok(_nothing) => lookup_one(op, &gateway, &headers, &id).await,
                 Err(invalid) => error_response(&invalid),
             }
@@ -496,15 +507,15 @@ fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
 }
 
 /// Serves a `fen exec` report for the id in the path.
-async fn report(
+async fn serve_report(
     route: &'static ReportRoute,
     State(gateway): State<Gateway>,
     path: RawPathParams,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let parameters = parameters::of_report(route.form);
-    let query = match ReportQuery::of(query.as_deref(), &parameters) {
+    let parameters = parameters::report_query_parameters(route.form);
+    let query = match ReportQuery::from_query_string(query.as_deref(), &parameters) {
         Ok(query) => query,
         Err(invalid) => return error_response(&invalid),
     };
@@ -514,7 +525,10 @@ async fn report(
             let values = parameters.iter().filter_map(|parameter| {
                 Some((
                     parameter.name,
-                    commands::parameter_value(query.text(parameter.name)?, parameter.kind == "bool"),
+                    commands::parameter_value(
+                        query.parameter_text(parameter.name)?,
+                        parameter.kind == "bool",
+                    ),
                 ))
             });
             let command = commands::report_command(route.op, path_id, values.collect());
@@ -522,7 +536,13 @@ async fn report(
         }
         ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
         ReportParameters::Nothing => {
-            execute_command(&gateway, &headers, commands::with_fields(route.op, Vec::new()), ok_json).await
+            execute_command(
+                &gateway,
+                &headers,
+                commands::parse_command_from_fields(route.op, Vec::new()),
+                ok_json,
+            )
+            .await
         }
         ReportParameters::Account => {
             match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {

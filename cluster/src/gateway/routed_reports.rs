@@ -21,7 +21,7 @@ type ReportDocuments = Vec<Option<String>>;
 type ReportConstructor = fn(Vec<u128>) -> Report;
 
 /// Returns the query for a report. It is forwarded in the same text form that clients use.
-fn query_of(report: &Report) -> ShardQuery {
+fn report_to_shard_query(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
         // Nodes of the first releases support only this form of the query.
         ShardQuery::Loans(super::execute::to_wire_ids(ids.iter().copied()))
@@ -36,7 +36,7 @@ fn decode(response: Bytes) -> Result<ReportDocuments, ServeError> {
     Ok(part.found.into_iter().map(|found| found.json).collect())
 }
 
-fn accounts(ids: Vec<u128>) -> Vec<AccountId> {
+fn to_account_ids(ids: Vec<u128>) -> Vec<AccountId> {
     ids.into_iter().map(AccountId::new).collect()
 }
 
@@ -51,42 +51,51 @@ impl Gateway {
         let is_sharded = directory.shards.len() > 1;
         let responses = match report {
             Report::Deposits(ids) if is_sharded => {
-                return self.by_account(ids, |ids| Report::Deposits(accounts(ids)), call).await;
+                return self
+                    .fetch_documents_by_account(ids, |ids| Report::Deposits(to_account_ids(ids)), call)
+                    .await;
             }
             Report::Rules(ids) if is_sharded => {
-                return self.by_account(ids, |ids| Report::Rules(accounts(ids)), call).await;
+                return self
+                    .fetch_documents_by_account(ids, |ids| Report::Rules(to_account_ids(ids)), call)
+                    .await;
             }
             Report::Loans(ids) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Loan, ids, Report::Loans, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::Loans, call).await;
             }
             Report::LoanQuote(request) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call).await;
+                return self
+                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call)
+                    .await;
             }
             Report::LoanPreview(request) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call).await;
+                return self
+                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call)
+                    .await;
             }
             Report::TakingsLoans(ids) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Loan, ids, Report::TakingsLoans, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::TakingsLoans, call).await;
             }
             Report::LoanSecurity(ids) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Loan, ids, Report::LoanSecurity, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::LoanSecurity, call).await;
             }
             Report::CollectionCases(ids) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Loan, ids, Report::CollectionCases, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::CollectionCases, call).await;
             }
             Report::Decisions(ids) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Decision, ids, Report::Decisions, call).await;
+                return self.fetch_documents_by_id(IdKind::Decision, ids, Report::Decisions, call).await;
             }
             Report::Receivables(ids) if locates_by_home(&directory) => {
-                return self.by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
+                return self.fetch_documents_by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
             }
             Report::AccountLoans(account)
             | Report::AccountTakingsLoans(account)
             | Report::AccountSecurity(account) => {
-                self.query_shards(self.home_shards(account.get())?, &query_of(report), call).await?
+                self.query_shards(self.home_shards(account.get())?, &report_to_shard_query(report), call)
+                    .await?
             }
             // Every shard has all products.
-            Report::DepositProducts(()) => self.query_reachable(&query_of(report), call).await?,
+            Report::DepositProducts(()) => self.query_reachable(&report_to_shard_query(report), call).await?,
             Report::Deposits(_)
             | Report::Rules(_)
             | Report::Loans(_)
@@ -105,12 +114,14 @@ impl Gateway {
             | Report::Rolls(_)
             | Report::Vintages(_)
             | Report::ReferredDecisions(())
-            | Report::AccountReceivables(_) => self.query_all(&query_of(report), call).await?,
+            | Report::AccountReceivables(_) => {
+                self.query_all_shards(&report_to_shard_query(report), call).await?
+            }
         };
         responses.into_iter().map(|(_group, response)| decode(response)).collect()
     }
 
-    async fn by_account(
+    async fn fetch_documents_by_account(
         &self,
         accounts: &[AccountId],
         report_of: ReportConstructor,
@@ -121,7 +132,7 @@ impl Gateway {
         Ok(vec![self.fetch_documents(&ids, indexes, report_of, call).await?])
     }
 
-    async fn by_id(
+    async fn fetch_documents_by_id(
         &self,
         kind: IdKind,
         ids: &[u128],
@@ -162,7 +173,7 @@ impl Gateway {
     ) -> Result<ReportDocuments, ServeError> {
         let mut reads = Vec::with_capacity(indexes.len());
         for (group, indexes) in &indexes {
-            let query = query_of(&report_of(indexes.iter().map(|index| ids[*index]).collect()));
+            let query = report_to_shard_query(&report_of(indexes.iter().map(|index| ids[*index]).collect()));
             reads.push(async move { self.read_shard(*group, &query, call).await });
         }
         let responses = require_all_parts(join_all(reads).await)?;

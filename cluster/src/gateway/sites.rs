@@ -1,7 +1,7 @@
 //! Operator commands for a two-site deployment, and the calls that a fenced site still serves after a
 //! failover.
 
-use super::gauges::{Gauges, format_ms_as_seconds, label};
+use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::error::ServeError;
@@ -30,7 +30,11 @@ fn is_served_when_fenced(call: &str) -> bool {
 
 /// Returns the reason why this site rejects a call, if it does.
 pub(super) fn rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
-    context.router.fence().filter(|_| !is_served_when_fenced(call)).map(|fence| fence.message())
+    context
+        .router
+        .site_fence()
+        .filter(|_| !is_served_when_fenced(call))
+        .map(|fence| fence.rejection_message())
 }
 
 /// Adds a standby site's replication lag to the staleness header of a response.
@@ -45,10 +49,10 @@ pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
 }
 
 /// Adds the Prometheus gauges for standby lag and fencing.
-pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut Gauges) {
+pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     if let Some(standby) = context.standby_status(&context.router.directory()) {
         let help = "On a standby site: age of the oldest change that has not been replicated yet";
-        let site = label("site", &standby.site);
+        let site = format_extra_label("site", &standby.site);
         gauges.put_labelled(
             "fen_standby_behind_seconds",
             help,
@@ -56,7 +60,7 @@ pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut Gauges) {
             format_ms_as_seconds(standby.behind_ms),
         );
     }
-    if context.router.fence().is_some() {
+    if context.router.site_fence().is_some() {
         gauges.put_single(
             "fen_site_fenced",
             "1 if this site is fenced because another site has taken over",
@@ -73,7 +77,7 @@ impl Gateway {
     }
 
     /// Promotes the standby site, or records the request until a second operator approves it.
-    pub(super) async fn promote(
+    pub(super) async fn promote_standby(
         &self,
         request: wire::PromoteRequest,
         accept_data_loss: bool,
@@ -100,7 +104,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         let awaits_approval =
             directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
-        if awaits_approval && directory.access.mode() == EnforcementMode::Closed {
+        if awaits_approval && directory.access.enforcement_mode() == EnforcementMode::Closed {
             return Err(Status::permission_denied(
                 "awaiting approval: a second operator must run the same command within an hour",
             ));
@@ -110,7 +114,11 @@ impl Gateway {
     }
 
     /// Fences this site, so that it stops serving clients.
-    pub(super) async fn fence(&self, request: wire::FenceRequest, call: &CallContext) -> Result<(), Status> {
+    pub(super) async fn fence_site(
+        &self,
+        request: wire::FenceRequest,
+        call: &CallContext,
+    ) -> Result<(), Status> {
         let cluster_id = self.context.cluster_id();
         let is_own =
             u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
@@ -131,7 +139,7 @@ impl Gateway {
         request: wire::LostRequest,
         call: &CallContext,
     ) -> Result<wire::LostReply, ServeError> {
-        if self.context.router.fence().is_none() {
+        if self.context.router.site_fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
             return Err(ServeError::Rejected(reason.to_owned()));
         }
@@ -147,7 +155,7 @@ impl Gateway {
                     Some(What::Opened(account)) => reply.accounts.extend(account.id),
                     Some(What::Transfer(record)) => {
                         let record = records::transfer(&record).map_err(ServeError::Unavailable)?;
-                        if let Some(id) = payment_of(&record) {
+                        if let Some(id) = payment_id_of_record(&record) {
                             records.entry(id).or_insert(record);
                         }
                     }
@@ -171,7 +179,7 @@ impl Gateway {
 
 /// Returns the id of the payment that a record belongs to, or `None` for the payee shard's record of a
 /// cross-shard payment.
-fn payment_of(record: &Transfer) -> Option<TransferId> {
+fn payment_id_of_record(record: &Transfer) -> Option<TransferId> {
     if is_clearing(record.debit_account_id) {
         return None;
     }

@@ -237,7 +237,7 @@ impl Gateway {
         // The request carries this node's log time to the shard's leader.
         self.context.router.clocks().log_time().observe(log_time);
         let pulse = PeerRequest::Submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
-        self.context.router.request(group, &pulse, call.deadline).await.map(drop)
+        self.context.router.request_from_leader(group, &pulse, call.deadline).await.map(drop)
     }
 
     /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard
@@ -251,7 +251,7 @@ impl Gateway {
         let mut by_target: BTreeMap<GroupId, Vec<InFlightTransfer>> = BTreeMap::new();
         for transfer in cut.values().flat_map(|part| &part.in_flight) {
             if let Home::Slot(slot) = home(AccountId::new(wide(transfer.payee)))
-                && let Some(target) = directory.shard_of(slot)
+                && let Some(target) = directory.shard_of_slot(slot)
             {
                 by_target.entry(target).or_default().push(*transfer);
             }
@@ -302,7 +302,7 @@ fn accounts_by_shard(directory: &Directory, ids: &wire::Ids) -> BTreeMap<GroupId
     let mut accounts: BTreeMap<GroupId, Vec<wire::Uint128>> = BTreeMap::new();
     for id in &ids.ids {
         let shards: Vec<GroupId> = match home(AccountId::new(wide(Some(*id)))) {
-            Home::Slot(slot) => directory.shard_of(slot).into_iter().collect(),
+            Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
             Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
             Home::Inherited => Vec::new(),
         };

@@ -66,7 +66,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current().filter(|_| parts.len() > 1) else { return Ok(()) };
         let directory = self.context.router.directory();
-        let is_active = directory.access.mode() == EnforcementMode::Closed
+        let is_active = directory.access.enforcement_mode() == EnforcementMode::Closed
             && Behaviour::new(directory.behaviour).authorises_requests_as_a_whole();
         let Some(identity) = caller.logged_identity().filter(|_| is_active) else { return Ok(()) };
         let permissions = caller

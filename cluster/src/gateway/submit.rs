@@ -57,7 +57,8 @@ impl Gateway {
         match &directory.shards[..] {
             [] => Err(not_bootstrapped()),
             [only] if !directory.may_have_clearing() => {
-                let (bytes, leader) = self.submit_to(GroupId(only.group), kind_number, records, call).await?;
+                let (bytes, leader) =
+                    self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?;
                 Ok((bytes, Some(leader)))
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
@@ -69,7 +70,7 @@ impl Gateway {
             _several => {
                 let routes = self.route_resolutions(&directory, &records, call).await?;
                 let rejected = self.unmatched_price_reversals(&directory, &records, call).await?;
-                let split = routes.split(&directory, &records, &rejected)?;
+                let split = routes.split_by_shard(&directory, &records, &rejected)?;
                 if split.parts.is_empty() && !split.unrouted.is_empty() {
                     self.check_grants_unchanged(call).await?;
                 }
@@ -93,7 +94,7 @@ impl Gateway {
     }
 
     /// Submits a command to one shard.
-    pub(super) async fn submit_to(
+    pub(super) async fn submit_to_shard(
         &self,
         group: GroupId,
         kind_number: u16,
@@ -101,7 +102,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(Bytes, NodeId), ServeError> {
         let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body });
-        let response = self.context.router.request(group, &request, call.deadline).await;
+        let response = self.context.router.request_from_leader(group, &request, call.deadline).await;
         record_outcome(&response);
         let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
@@ -127,11 +128,11 @@ impl Gateway {
                         .await;
                 }
                 let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body: records });
-                Ok(router.request(group, &request, deadline).await?.bytes)
+                Ok(router.request_from_leader(group, &request, deadline).await?.bytes)
             };
             let task = tokio::spawn(async move {
                 match caller {
-                    Some(caller) => caller.scope(work).await,
+                    Some(caller) => caller.run_in_scope(work).await,
                     None => work.await,
                 }
             });
@@ -167,13 +168,13 @@ impl Gateway {
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
             .map_err(ServeError::Rejected)?;
         let rejected = self.unmatched_price_reversals(&directory, records, call).await?;
-        let split = routes.split(&directory, records, &rejected)?;
+        let split = routes.split_by_shard(&directory, records, &rejected)?;
         let (parts, unroutable) = split.require_local().map_err(ServeError::Rejected)?;
         let mut responses = self.submit_parts(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
         responses.extend(
-            unroutable
-                .iter()
-                .map(|unroutable| (unroutable.events.clone().collect(), receipts_of(unroutable))),
+            unroutable.iter().map(|unroutable| {
+                (unroutable.events.clone().collect(), encode_unrouted_receipts(unroutable))
+            }),
         );
         let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
         self.burn_unmatched(&routes, || receipts.iter().map(|receipt| receipt.status).collect(), call)
@@ -260,7 +261,7 @@ impl Gateway {
         let previews = bodies.iter().map(|(group, _, body)| (*group, &body[..])).collect();
         self.authorise_parts(kind_number, previews, call).await?;
         let tasks = bodies.into_iter().map(|(group, indices, body)| async move {
-            let (response, _leader) = self.submit_to(group, kind_number, body, call).await?;
+            let (response, _leader) = self.submit_to_shard(group, kind_number, body, call).await?;
             Ok((indices, response))
         });
         let responses: Vec<(Vec<usize>, Bytes)> =
@@ -278,13 +279,15 @@ fn record_outcome<T>(response: &Result<T, ServeError>) {
 }
 
 /// Builds the receipts of events that were not sent to any shard.
-fn receipts_of(unroutable: &UnroutedTransfers) -> Bytes {
+fn encode_unrouted_receipts(unroutable: &UnroutedTransfers) -> Bytes {
     let receipt = |status: CreateTransferStatus| wire::Receipt {
         status: u32::from(status.number()),
         name: status.name().to_owned(),
         ..wire::Receipt::default()
     };
-    Bytes::from(wire::Receipts { receipts: unroutable.statuses().map(receipt).collect() }.encode_to_vec())
+    Bytes::from(
+        wire::Receipts { receipts: unroutable.event_statuses().map(receipt).collect() }.encode_to_vec(),
+    )
 }
 
 /// Merges the responses of the parts into the batch's order.

@@ -40,7 +40,7 @@ pub(super) async fn search_transfers(
     let mut responses = FuturesUnordered::new();
     for shard in &directory.shards {
         let (group, request) = (GroupId(shard.group), &request);
-        responses.push(async move { (group, router.request(group, request, deadline).await) });
+        responses.push(async move { (group, router.request_from_leader(group, request, deadline).await) });
     }
     let (mut first_error, mut grace_end) = (None, None::<Instant>);
     loop {

@@ -145,8 +145,12 @@ impl Gateway {
     /// idle.
     async fn future_log_index(&self, group: GroupId, round: u32, deadline: Instant) -> Option<u64> {
         let index = async || {
-            let response =
-                self.context.router.request(group, &PeerRequest::ReadIndex, deadline).await.ok()?;
+            let response = self
+                .context
+                .router
+                .request_from_leader(group, &PeerRequest::ReadIndex, deadline)
+                .await
+                .ok()?;
             <[u8; 8]>::try_from(&response.bytes[..]).ok().map(u64::from_le_bytes)
         };
         let before = index().await?;

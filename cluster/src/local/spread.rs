@@ -44,8 +44,8 @@ impl LocalCluster {
     /// Returns an error if a node does not respond.
     pub async fn led_groups(&self) -> Result<BTreeMap<u32, wire::GroupStatus>, LocalError> {
         let mut groups = BTreeMap::new();
-        for index in 0..self.size() {
-            let status = self.client_of(index)?.status().await?;
+        for index in 0..self.node_count() {
+            let status = self.client_for_node(index)?.status().await?;
             let led = status.groups.into_iter().filter(|group| group.leader == status.node);
             groups.extend(led.map(|group| (group.group, group)));
         }

@@ -63,13 +63,13 @@ impl NodeAccess {
         (data, retention): (&Path, AuditFileLimits),
         tokens: Option<&TokensConfig>,
     ) -> io::Result<Self> {
-        let issuer = tokens.map(keys::issuer).transpose().map_err(io::Error::other)?;
+        let issuer = tokens.map(keys::build_watched_issuer).transpose().map_err(io::Error::other)?;
         let audit = AuditLog::open(&data.join(AUDIT_DIRECTORY), retention)?;
-        Ok(Self { audit: Some(audit), issuer, ..Self::internal(node) })
+        Ok(Self { audit: Some(audit), issuer, ..Self::for_internal_node(node) })
     }
 
     /// Creates the state for a node that is not reachable externally.
-    pub(crate) fn internal(node: u64) -> Self {
+    pub(crate) fn for_internal_node(node: u64) -> Self {
         Self {
             node,
             issuer: None,
@@ -85,14 +85,14 @@ impl NodeAccess {
     }
 
     /// Returns the trusted token issuer, if any.
-    pub(crate) fn issuer(&self) -> Option<&TokenValidator> {
+    pub(crate) fn token_validator(&self) -> Option<&TokenValidator> {
         self.issuer.as_ref().map(|watched| &*watched.issuer)
     }
 
     /// Refreshes the issuer's keys in case it has a new one.
     pub(crate) async fn refresh_keys(&self) {
         if let Some(issuer) = &self.issuer {
-            issuer.refresh().await;
+            issuer.refresh_keys().await;
         }
     }
 
@@ -100,7 +100,7 @@ impl NodeAccess {
     pub(crate) fn audit_login(&self, login: &fen_console::Login) {
         let (Some(audit), Some(principal)) = (&self.audit, &login.who) else { return };
         let certificate =
-            login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial().to_owned());
+            login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial_hex().to_owned());
         let certificate = certificate.map_or_else(String::new, |serial| format!(", certificate {serial}"));
         let entry = AuditEntry {
             node: self.node,
@@ -122,7 +122,7 @@ impl NodeAccess {
     /// Logs, once a minute, a call that would be rejected if grants were enforced.
     pub(crate) fn warn_unenforced_rejection(&self, caller: &Caller, rejection: &str) {
         caller.record_rejection(rejection.to_owned());
-        if let Some(times) = self.repeats.count(rejection.to_owned()) {
+        if let Some(times) = self.repeats.record_occurrence(rejection.to_owned()) {
             tracing::warn!(
                 refusal = rejection,
                 times,
@@ -134,8 +134,9 @@ impl NodeAccess {
     /// Returns a rejection for the console's event list. The same rejection is reported at most once a
     /// minute.
     pub(crate) fn rejection_event(&self, caller: &Caller) -> Option<String> {
-        let reason = Some(caller.details().rejection_reason.clone()).filter(|reason| !reason.is_empty())?;
-        self.repeats.count(format!("event: {reason}")).map(|_| reason)
+        let reason =
+            Some(caller.lock_audit_details().rejection_reason.clone()).filter(|reason| !reason.is_empty())?;
+        self.repeats.record_occurrence(format!("event: {reason}")).map(|_| reason)
     }
 
     /// Locks a user's daily totals, so that only one call at a time checks them.
@@ -194,7 +195,7 @@ impl NodeAccess {
     /// status reads, which are public.
     pub(crate) fn audit_call(&self, caller: &Caller, mode: EnforcementMode, call: String, outcome: &str) {
         let Some(audit) = &self.audit else { return };
-        let notes = caller.details();
+        let notes = caller.lock_audit_details();
         let permission = notes.operation.map(Operation::permission);
         let is_access_operation =
             matches!(permission, Some(Permission::GrantAccess | Permission::ReadAccess));
@@ -240,7 +241,7 @@ fn now_ms() -> u64 {
 
 /// Converts a rejection into the error that the gateway returns.
 #[allow(clippy::needless_pass_by_value, reason = "`map_err` passes it by value")]
-pub(crate) fn forbidden(rejection: impl ToString) -> ServeError {
+pub(crate) fn forbidden_error(rejection: impl ToString) -> ServeError {
     ServeError::Forbidden(rejection.to_string())
 }
 
@@ -264,7 +265,7 @@ pub(crate) fn record_rejection(error: &ServeError) {
 
 /// Attaches the caller's name to a request that enters a log on another node. A directory change carries the
 /// name itself.
-pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
+pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
     let enters_a_log =
         matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_) | PeerRequest::Batch(_));
     match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
@@ -278,7 +279,7 @@ pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
 }
 
 /// Wraps a change with its requester, if there is one. Grant changes carry the requester themselves.
-pub(crate) fn with_requester<'a>(
+pub(crate) fn attach_requester<'a>(
     change: &'a DirectoryChange,
     directory: &Directory,
 ) -> Cow<'a, DirectoryChange> {
@@ -302,7 +303,7 @@ pub(crate) fn with_requester<'a>(
 
 /// Authorises a peer's caller again if this node has newer grants, so that a revoked role is revoked on every
 /// path.
-pub(crate) fn reauthorise(
+pub(crate) fn reauthorise_peer_caller(
     directory: &Directory,
     behalf: &CallerContext,
     request: &PeerRequest,
@@ -312,12 +313,12 @@ pub(crate) fn reauthorise(
     let principal = behalf.caller.parse::<Principal>().ok();
     let has_newer_grants =
         access.grants_version() > behalf.grants_version && directory.behaviour < GRANTS_SINCE;
-    if access.mode() != EnforcementMode::Closed || !has_newer_grants || principal.is_none() {
+    if access.enforcement_mode() != EnforcementMode::Closed || !has_newer_grants || principal.is_none() {
         return Ok(());
     }
-    let facts = GatewayFacts::of(directory);
+    let facts = GatewayFacts::from_directory(directory);
     let authorise = |content: CommandContent<'_>| {
-        content.authorise(&facts.authoriser(principal.as_ref(), ApprovalRole::Maker))
+        content.authorise(&facts.authoriser_for(principal.as_ref(), ApprovalRole::Maker))
     };
     let decision = if let PeerRequest::Submit(command) = request
         && command.kind == kind::LOANS
@@ -336,6 +337,6 @@ pub(crate) fn reauthorise(
     match decision {
         // The peer has already enforced the approval.
         Ok(()) | Err(AccessDenial::NeedsApproval { .. }) => Ok(()),
-        Err(rejection) => Err(forbidden(rejection)),
+        Err(rejection) => Err(forbidden_error(rejection)),
     }
 }

@@ -114,7 +114,7 @@ pub struct BackupProgress {
 /// A progress callback, which may be called from any thread.
 pub type ProgressCallback<'a> = dyn Fn(BackupProgress) + Sync + 'a;
 
-fn hash_of(bytes: &[u8]) -> String {
+fn sha256_hex(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
@@ -128,7 +128,7 @@ pub struct BackupDirectory {
 
 impl From<&Path> for BackupDirectory {
     fn from(path: &Path) -> Self {
-        Self { path: path.to_owned(), storage: BackupStorage::at(path), keys: None }
+        Self { path: path.to_owned(), storage: BackupStorage::from_root(path), keys: None }
     }
 }
 
@@ -141,7 +141,7 @@ impl From<&PathBuf> for BackupDirectory {
 impl BackupDirectory {
     /// Sets the encryption keys. Unencrypted files remain readable.
     #[must_use]
-    pub fn with_keys(self, keys: Option<Keys>) -> Self {
+    pub fn with_encryption_keys(self, keys: Option<Keys>) -> Self {
         Self { keys: keys.map(Arc::new), ..self }
     }
 
@@ -186,7 +186,7 @@ impl BackupDirectory {
         let verify = |is_valid: &dyn Fn(&[u8]) -> bool| {
             is_newest() && self.read(path).is_ok_and(|bytes| is_valid(&bytes))
         };
-        self.storage.size(path).is_ok_and(|size| size == stored_size)
+        self.storage.file_size(path).is_ok_and(|size| size == stored_size)
             && is_valid.map_or_else(|| self.has_key_of(path), verify)
     }
 
@@ -202,7 +202,7 @@ impl BackupDirectory {
     /// Rejects adding unencrypted backups, or backups with a different key, to a directory of encrypted ones,
     /// because backups share files.
     fn reject_mixed_encryption(&self) -> Result<(), BackupError> {
-        let Some(last) = self.backups()?.pop() else { return Ok(()) };
+        let Some(last) = self.list_backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
         let path = self.contents_list_path(&manifest.directory);
         if !self.storage.read(&path).is_ok_and(|bytes| keys::is_sealed(&bytes)) {
@@ -235,7 +235,7 @@ impl BackupDirectory {
     /// Stores bytes under their hash. These files are re-encrypted with a newer key only when all others are,
     /// and last, so keys that decrypt the cluster directory can decrypt the whole backup.
     fn store_contents(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
-        let hash = hash_of(bytes);
+        let hash = sha256_hex(bytes);
         let path = self.contents_list_path(&hash);
         let is_same: &ContentCheck<'_> = &|stored| stored == bytes;
         let size = bytes.len() as u64;
@@ -254,7 +254,7 @@ impl BackupDirectory {
     fn read_contents(&self, hash: &str) -> Result<Vec<u8>, BackupError> {
         let path = self.contents_list_path(hash);
         let bytes = self.read(&path)?;
-        if hash_of(&bytes) == hash {
+        if sha256_hex(&bytes) == hash {
             Ok(bytes)
         } else {
             Err(BackupError::Corrupt(path.display().to_string()))
@@ -268,14 +268,14 @@ impl BackupDirectory {
         // Include milliseconds: a small cluster is backed up within a second, and the names alone determine
         // the order.
         let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
-        let name = format!("{now}-{}.json", &hash_of(&text)[..16]);
+        let name = format!("{now}-{}.json", &sha256_hex(&text)[..16]);
         self.storage.write(&self.path.join(&name), &text)?;
         Ok(name)
     }
 
     /// Lists the existing backups, oldest first.
-    fn backups(&self) -> Result<Vec<String>, BackupError> {
-        let mut names = self.storage.names().map_err(file_error(&self.path))?;
+    fn list_backups(&self) -> Result<Vec<String>, BackupError> {
+        let mut names = self.storage.list_root_names().map_err(file_error(&self.path))?;
         names.retain(|name| Path::new(name).extension().is_some_and(|extension| extension == "json"));
         names.sort();
         Ok(names)
@@ -285,7 +285,7 @@ impl BackupDirectory {
         let path = self.path.join(name);
         let text = self.storage.read(&path).map_err(file_error(&path))?;
         let hash = name.strip_suffix(".json").and_then(|stem| stem.rsplit_once('-')).map(|(_, hash)| hash);
-        if hash != Some(&hash_of(&text)[..16]) {
+        if hash != Some(&sha256_hex(&text)[..16]) {
             return Err(BackupError::Corrupt(path.display().to_string()));
         }
         let manifest: Manifest = serde_json::from_slice(&text)
@@ -302,7 +302,7 @@ impl BackupDirectory {
 }
 
 /// Returns the Raft membership for the nodes with these configurations, which contain their peer addresses.
-fn peers(configs: &[&Config]) -> fen_raft::Members {
+fn raft_members_from_configs(configs: &[&Config]) -> fen_raft::Members {
     let address = |config: &Config| config.node_entry().map(|entry| entry.peer_address).ok();
     let peer = |config: &&Config| Some((config.node_id(), fen_raft::Peer { address: address(config)? }));
     configs.iter().filter_map(peer).collect()

@@ -5,7 +5,7 @@
 use crate::config::Config;
 use crate::error::NodeError;
 use crate::node::router::ShardRouter;
-use fen_net::{Credentials, NetError, NodeId, Pem, certificate_names, node_name};
+use fen_net::{Credentials, NetError, NodeId, PemBundle, certificate_names, node_name};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -69,7 +69,7 @@ fn reload_credentials(config: &Config, credentials: &Credentials, revoked: &str)
         Some(pem) if revoked.is_empty() => Ok(credentials.renew(pem)?),
         Some(pem) => {
             let revoked = format!("{}\n{revoked}", pem.revoked);
-            Ok(credentials.renew(Pem { revoked, ..pem })?)
+            Ok(credentials.renew(PemBundle { revoked, ..pem })?)
         }
         None => Ok(false),
     }

@@ -5,7 +5,7 @@
 //! rotation, so its cost does not grow with the cluster. Only the directory's voters, which may have to run the
 //! balancer, probe all nodes.
 
-use super::clocks::{ClockSample, Clocks, SKEW_MAX_NS, nanoseconds};
+use super::clocks::{ClockSample, PeerClockMonitor, SKEW_MAX_NS, to_nanoseconds};
 use super::router::ShardRouter;
 use fen_net::NodeId;
 use fen_raft::{ReplicationGroup, StateMachine};
@@ -29,7 +29,7 @@ fn peers_of_round(peers: &[u64], round: usize, is_watched: impl Fn(u64) -> bool)
 }
 
 /// Compares this node's clock with those of this round's peers.
-async fn compare_peer_clocks(clocks: &Clocks, router: &ShardRouter, round: usize) {
+async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, round: usize) {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
     let watches_all = watched.is_empty() || watched.contains(&local);
@@ -44,13 +44,13 @@ async fn compare_peer_clocks(clocks: &Clocks, router: &ShardRouter, round: usize
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
-        let request = router.release_of(NodeId(*id), &entry.peer_address);
+        let request = router.fetch_node_release(NodeId(*id), &entry.peer_address);
         // Do not wait for an unresponsive peer: the others must be sampled every second.
         let response = tokio::time::timeout(PEER_CLOCK_TIMEOUT, request).await.ok().and_then(Result::ok);
         clocks.record_probe(*id, response.is_some());
         let response = response?;
         // The peer read its clock at some point during the round trip. Assume the midpoint.
-        let midpoint = local_time.saturating_add(nanoseconds(sent_at.elapsed()) / 2);
+        let midpoint = local_time.saturating_add(to_nanoseconds(sent_at.elapsed()) / 2);
         let ahead_ns = i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
         (response.clock != 0)
             .then_some((*id, ClockSample { ahead_ns, data_dir_id: response.folder, at: Instant::now() }))
@@ -98,7 +98,7 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter) {
 /// Returns whether this node's clock is skewed relative to a group's voters. If so, the node does not stand
 /// for election and transfers any leadership.
 async fn step_down_if_skewed<M: StateMachine>(
-    clocks: &Clocks,
+    clocks: &PeerClockMonitor,
     local: NodeId,
     group: &ReplicationGroup<M>,
 ) -> bool {

@@ -42,7 +42,7 @@ pub(super) struct ClockSample {
 
 /// This node's view of its peers' clocks, and its source of timestamps. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Clocks {
+pub(crate) struct PeerClockMonitor {
     system_clock: Arc<dyn ProposalClock>,
     samples: Arc<Mutex<BTreeMap<u64, ClockSample>>>,
     /// The number of consecutive missed responses of each peer.
@@ -52,19 +52,19 @@ pub(crate) struct Clocks {
     log_time: LogTime,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub(super) fn nanoseconds(duration: Duration) -> u64 {
+pub(super) fn to_nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-impl ProposalClock for Clocks {
+impl ProposalClock for PeerClockMonitor {
     fn now(&self) -> u64 {
         let now = self.system_clock.now();
-        let (at, last_value) = *lock(&self.compared);
-        let expected = last_value.saturating_add(nanoseconds(at.elapsed()));
+        let (at, last_value) = *lock_ignoring_poison(&self.compared);
+        let expected = last_value.saturating_add(to_nanoseconds(at.elapsed()));
         let is_jump = now > expected.saturating_add(SKEW_MAX_NS.unsigned_abs());
         if is_jump && !self.system_clock.may_jump() { expected } else { now }
     }
@@ -78,7 +78,7 @@ impl ProposalClock for Clocks {
     }
 }
 
-impl Clocks {
+impl PeerClockMonitor {
     pub(crate) fn new(system_clock: Arc<dyn ProposalClock>) -> Self {
         let compared = (Instant::now(), system_clock.now());
         let (samples, missed, log_time) = Default::default();
@@ -97,14 +97,14 @@ impl Clocks {
 
     /// Returns how far each recently sampled peer is ahead of this node, in milliseconds.
     pub(crate) fn offsets_ms(&self) -> BTreeMap<u64, i64> {
-        let samples = lock(&self.samples);
+        let samples = lock_ignoring_poison(&self.samples);
         let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < SAMPLE_AGE_MAX);
         fresh.map(|(node, samples)| (*node, samples.ahead_ns / 1_000_000)).collect()
     }
 
     /// Returns the id of a peer's data directory, if the peer was sampled recently.
     pub(crate) fn data_dir_of(&self, node: u64) -> Option<u64> {
-        let samples = lock(&self.samples);
+        let samples = lock_ignoring_poison(&self.samples);
         samples
             .get(&node)
             .filter(|samples| samples.at.elapsed() < SAMPLE_AGE_MAX && samples.data_dir_id != 0)
@@ -138,32 +138,34 @@ impl Clocks {
         is_member: impl Fn(u64) -> bool,
         new_samples: impl Iterator<Item = (u64, ClockSample)>,
     ) {
-        let mut samples = lock(&self.samples);
+        let mut samples = lock_ignoring_poison(&self.samples);
         samples.retain(|node, _| is_member(*node));
         samples.extend(new_samples);
     }
 
     /// Records whether a peer responded to a clock request.
     pub(super) fn record_probe(&self, node: u64, has_responded: bool) {
-        let mut missed = lock(&self.missed);
+        let mut missed = lock_ignoring_poison(&self.missed);
         let missed = missed.entry(node).or_default();
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
     }
 
     /// Returns whether a peer did not respond to its latest clock request.
     pub(super) fn has_missed_probe(&self, node: u64) -> bool {
-        lock(&self.missed).get(&node).is_some_and(|missed| *missed > 0)
+        lock_ignoring_poison(&self.missed).get(&node).is_some_and(|missed| *missed > 0)
     }
 
     /// Returns whether a peer has not responded for several seconds. A link that drops all packets breaks no
     /// connection, and is detected only here.
     pub(crate) fn is_unresponsive(&self, node: u64) -> bool {
-        lock(&self.missed).get(&node).is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
+        lock_ignoring_poison(&self.missed)
+            .get(&node)
+            .is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
     }
 
     /// Accepts the system clock's current value.
     pub(super) fn accept_system_time(&self) {
-        *lock(&self.compared) = (Instant::now(), self.system_clock.now());
+        *lock_ignoring_poison(&self.compared) = (Instant::now(), self.system_clock.now());
     }
 }
 
@@ -173,7 +175,7 @@ mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
     const HOUR_MS: i64 = 3_600_000;
-    const SECOND: u64 = 1_000_000_000;
+    const SECOND_NS: u64 = 1_000_000_000;
 
     struct ManualClock(AtomicU64);
 
@@ -183,41 +185,44 @@ mod tests {
         }
     }
 
-    fn clocks(offsets_ms: &[(u64, i64)]) -> Clocks {
-        let clocks = Clocks::new(Arc::new(ManualClock(AtomicU64::new(SECOND))));
+    fn clocks_with_offsets(offsets_ms: &[(u64, i64)]) -> PeerClockMonitor {
+        let clocks = PeerClockMonitor::new(Arc::new(ManualClock(AtomicU64::new(SECOND_NS))));
         for (node, ahead_ms) in offsets_ms {
             let seen = ClockSample { ahead_ns: ahead_ms * 1_000_000, data_dir_id: 0, at: Instant::now() };
-            lock(&clocks.samples).insert(*node, seen);
+            lock_ignoring_poison(&clocks.samples).insert(*node, seen);
         }
         clocks
     }
 
-    fn skewed_with(offsets_ms: &[(u64, i64)], voters: u64) -> bool {
-        clocks(offsets_ms).is_skewed(NodeId(1), &(1..=voters).map(NodeId).collect())
+    fn is_skewed_with_offsets(offsets_ms: &[(u64, i64)], voters: u64) -> bool {
+        clocks_with_offsets(offsets_ms).is_skewed(NodeId(1), &(1..=voters).map(NodeId).collect())
     }
 
     #[tokio::test]
     async fn node_contradicted_by_majority_is_skewed() {
-        assert!(skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 3));
-        assert!(!skewed_with(&[(2, HOUR_MS), (3, 4)], 3), "a different node is skewed");
-        assert!(!skewed_with(&[(2, HOUR_MS)], 2), "two nodes alone cannot decide");
-        assert!(!skewed_with(&[(2, HOUR_MS), (3, -HOUR_MS)], 3), "the median node may lead");
-        assert!(!skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 5), "two of five are not a majority");
-        assert!(!skewed_with(&[(2, 400), (3, 400)], 3));
-        assert_eq!(clocks(&[(2, -HOUR_MS), (3, -HOUR_MS + 6)]).ahead_ms(), HOUR_MS - 6);
-        assert_eq!(clocks(&[(2, 3), (3, -HOUR_MS)]).ahead_ms(), 0);
+        assert!(is_skewed_with_offsets(&[(2, -HOUR_MS), (3, -HOUR_MS)], 3));
+        assert!(!is_skewed_with_offsets(&[(2, HOUR_MS), (3, 4)], 3), "a different node is skewed");
+        assert!(!is_skewed_with_offsets(&[(2, HOUR_MS)], 2), "two nodes alone cannot decide");
+        assert!(!is_skewed_with_offsets(&[(2, HOUR_MS), (3, -HOUR_MS)], 3), "the median node may lead");
+        assert!(
+            !is_skewed_with_offsets(&[(2, -HOUR_MS), (3, -HOUR_MS)], 5),
+            "two of five are not a majority"
+        );
+        assert!(!is_skewed_with_offsets(&[(2, 400), (3, 400)], 3));
+        assert_eq!(clocks_with_offsets(&[(2, -HOUR_MS), (3, -HOUR_MS + 6)]).ahead_ms(), HOUR_MS - 6);
+        assert_eq!(clocks_with_offsets(&[(2, 3), (3, -HOUR_MS)]).ahead_ms(), 0);
     }
 
     #[tokio::test(start_paused = true)]
     async fn clock_jump_applies_once_accepted() {
-        let manual_clock = Arc::new(ManualClock(AtomicU64::new(SECOND)));
-        let clocks = Clocks::new(manual_clock.clone());
+        let manual_clock = Arc::new(ManualClock(AtomicU64::new(SECOND_NS)));
+        let clocks = PeerClockMonitor::new(manual_clock.clone());
         tokio::time::advance(Duration::from_secs(2)).await;
-        manual_clock.0.store(3_600 * SECOND, Ordering::SeqCst);
-        assert_eq!(clocks.now(), 3 * SECOND, "time advances from its previous value");
+        manual_clock.0.store(3_600 * SECOND_NS, Ordering::SeqCst);
+        assert_eq!(clocks.now(), 3 * SECOND_NS, "time advances from its previous value");
         clocks.accept_system_time();
-        assert_eq!(clocks.now(), 3_600 * SECOND);
-        manual_clock.0.store(SECOND, Ordering::SeqCst);
-        assert_eq!(clocks.now(), SECOND, "the ledger itself keeps time monotonic");
+        assert_eq!(clocks.now(), 3_600 * SECOND_NS);
+        manual_clock.0.store(SECOND_NS, Ordering::SeqCst);
+        assert_eq!(clocks.now(), SECOND_NS, "the ledger itself keeps time monotonic");
     }
 }

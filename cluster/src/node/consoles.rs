@@ -41,12 +41,12 @@ enum ConsoleRequest {
 /// The lines of all audit streams, oldest first, and the nodes that did not return theirs, with the reasons.
 pub(crate) type ClusterAuditLines = (Vec<AuditEntry>, Vec<(u64, String)>);
 
-fn malformed(error: &dyn std::fmt::Display) -> ServeError {
+fn malformed_console_error(error: &dyn std::fmt::Display) -> ServeError {
     ServeError::Unavailable(format!("malformed console request or response: {error}"))
 }
 
 fn encode_json(response: &impl Serialize) -> Result<Bytes, ServeError> {
-    serde_json::to_vec(response).map(Bytes::from).map_err(|error| malformed(&error))
+    serde_json::to_vec(response).map(Bytes::from).map_err(|error| malformed_console_error(&error))
 }
 
 impl NodeContext {
@@ -86,7 +86,7 @@ impl NodeContext {
 
     /// Returns whether this node rejects all of these certificates.
     fn rejects_all_certificates(&self, certificates: &[CertificateId]) -> bool {
-        let credentials = self.health.credentials();
+        let credentials = self.health.tls_credentials();
         credentials.is_some_and(|credentials| certificates.iter().all(|id| credentials.is_revoked(id)))
     }
 
@@ -96,7 +96,7 @@ impl NodeContext {
         certificates: &[CertificateId],
         deadline: Instant,
     ) -> Vec<u64> {
-        let texts: Vec<String> = certificates.iter().map(|id| id.text().to_owned()).collect();
+        let texts: Vec<String> = certificates.iter().map(|id| id.as_str().to_owned()).collect();
         let request = ConsoleRequest::Refuses(texts);
         let until = deadline.min(Instant::now() + REVOCATION_TIMEOUT);
         loop {
@@ -131,7 +131,7 @@ impl ShardRouter {
     pub(crate) async fn serve_peer_console_request(&self, request: &[u8]) -> Result<Bytes, ServeError> {
         let request: ConsoleRequest =
             serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
-        let context = self.recent_activity().context();
+        let context = self.recent_activity().node_context();
         let context =
             context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         match request {
@@ -159,8 +159,9 @@ impl ShardRouter {
             let timed_out = |_elapsed| Err(ServeError::Unavailable("timed out".to_owned()));
             let response =
                 tokio::time::timeout(PEER_CONSOLE_TIMEOUT, pending).await.unwrap_or_else(timed_out);
-            let decode =
-                |response: Bytes| serde_json::from_slice(&response).map_err(|error| malformed(&error));
+            let decode = |response: Bytes| {
+                serde_json::from_slice(&response).map_err(|error| malformed_console_error(&error))
+            };
             (*node, response.and_then(decode))
         });
         join_all(requests).await

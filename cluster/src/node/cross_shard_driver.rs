@@ -27,7 +27,7 @@ use crate::node::router::ShardRouter;
 use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::proposer::Proposer;
-use sender::{Acknowledgements, StepSender};
+use sender::{StepSender, TargetShardResponses};
 use std::sync::Arc;
 use std::time::Duration;
 use streams::{CrossShardStreams, StreamKey};
@@ -40,7 +40,7 @@ const CROSS_SHARD_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The result of one of the driver's tasks.
 enum DriverTaskResult {
     /// A target shard has responded.
-    Step(StreamKey, Result<Acknowledgements, ServeError>),
+    Step(StreamKey, Result<TargetShardResponses, ServeError>),
     /// Responses were recorded in this shard's log.
     Recorded(Result<(), ServeError>),
 }
@@ -67,7 +67,7 @@ struct TermWork {
     /// The earliest start of the next round.
     paused_until: Option<Instant>,
     /// Responses that are not in this shard's log yet.
-    unrecorded: Acknowledgements,
+    unrecorded: TargetShardResponses,
     /// The time at which they stop waiting for the rest of their round.
     record_at: Option<Instant>,
     is_recording: bool,
@@ -82,7 +82,7 @@ impl CrossShardDriver {
     }
 
     async fn run(mut self) {
-        while self.router.serves(&self.proposer) {
+        while self.router.is_current_proposer(&self.proposer) {
             self.wait().await;
             let status = self.proposer.group().status();
             let is_active = status.is_leader && self.router.read_only_reason().is_none();
@@ -121,7 +121,7 @@ impl CrossShardDriver {
             () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
-            self.work.complete(completion);
+            self.work.handle_task_completion(completion);
             completed = self.work.tasks.try_join_next();
         }
     }
@@ -147,12 +147,12 @@ impl CrossShardDriver {
             let (due, last_sequence, parted_from) = read.await?;
             // Payers that were frozen for a split are served again if the split was abandoned.
             if std::mem::replace(&mut work.parted_from, parted_from) != parted_from {
-                work.rescan();
+                work.reset_scan();
                 continue;
             }
             let (directory, source) = (self.router.directory(), self.proposer.group().id().0);
             for (_, transfer) in &due {
-                work.streams.push(StreamKey::of(transfer, source, &directory), *transfer);
+                work.streams.push(StreamKey::for_transfer(transfer, source, &directory), *transfer);
             }
             let Some((last, _)) = due.get(TRANSFERS_PER_STEP_MAX - 1) else {
                 (work.cursor, work.scanned_at) = (last_sequence, Some(Instant::now()));
@@ -183,13 +183,13 @@ impl CrossShardDriver {
         self.work.is_recording = true;
         let (sender, responses) = (self.sender.clone(), std::mem::take(&mut self.work.unrecorded));
         self.work.tasks.spawn(async move {
-            DriverTaskResult::Recorded(delay_failure(sender.record(&responses).await).await)
+            DriverTaskResult::Recorded(delay_failure(sender.record_responses(&responses).await).await)
         });
     }
 }
 
 impl TermWork {
-    fn complete(&mut self, completion: Result<DriverTaskResult, JoinError>) {
+    fn handle_task_completion(&mut self, completion: Result<DriverTaskResult, JoinError>) {
         let result = match completion {
             Ok(DriverTaskResult::Step(key, result)) => {
                 let record_at = Instant::now() + self.streams.finish(key);
@@ -208,12 +208,12 @@ impl TermWork {
         };
         if let Err(error) = result {
             tracing::debug!(fault = %error, "cross-shard step failed; it will be retried");
-            self.rescan();
+            self.reset_scan();
         }
     }
 
     /// Makes the next scan queue all due transfers again.
-    fn rescan(&mut self) {
+    fn reset_scan(&mut self) {
         (self.cursor, self.scanned_at) = (0, None);
         self.streams.clear_waiting();
     }

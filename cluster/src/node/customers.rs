@@ -96,7 +96,7 @@ impl NodeCustomers {
     }
 
     /// Accesses this node's keys on a blocking thread.
-    async fn with_keys<T: Send + 'static>(
+    async fn run_with_key_ring<T: Send + 'static>(
         &self,
         operation: impl FnOnce(&mut KeyRing) -> io::Result<T> + Send + 'static,
     ) -> Result<T, ServeError> {
@@ -163,7 +163,7 @@ impl ShardRouter {
         group: GroupId,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, ServeError>> {
-        let context = self.recent_activity().context();
+        let context = self.recent_activity().node_context();
         async move {
             let context =
                 context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;

@@ -30,7 +30,10 @@ pub(crate) fn inject_failures() {
 }
 
 /// Returns the reports to send: this node's failures by shard, and other nodes' reports of the same failures.
-fn reports_for(directory: &Directory, own: Vec<(u32, FailedCommand)>) -> Vec<(u32, FailedCommand)> {
+fn failure_reports_to_send(
+    directory: &Directory,
+    own: Vec<(u32, FailedCommand)>,
+) -> Vec<(u32, FailedCommand)> {
     let mut reports = Vec::new();
     for (group, failed) in own {
         let reported =
@@ -45,7 +48,7 @@ fn reports_for(directory: &Directory, own: Vec<(u32, FailedCommand)>) -> Vec<(u3
 /// Runs until the node stops.
 pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
     let router = &context.router;
-    let (mut failed, mut changes) = (router.failures().changes(), router.directory_changes());
+    let (mut failed, mut changes) = (router.failures().subscribe_to_failures(), router.directory_changes());
     let mut reported: Vec<(u32, FailedCommand)> = Vec::new();
     let mut known_count = None;
     loop {
@@ -58,7 +61,7 @@ pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
         }
         known_count = Some(skipped_count);
         let mut all_reported = true;
-        let due = reports_for(&directory, router.failures().failed());
+        let due = failure_reports_to_send(&directory, router.failures().failed_shards());
         reported.retain(|report| due.contains(report));
         for report in due {
             if reported.contains(&report) || !Behaviour::new(directory.behaviour).skips_failed_commands() {
@@ -119,10 +122,10 @@ mod tests {
         let report =
             |node, failed| DirectoryChange::CommandFailed { group: 1, node, failed: Box::new(failed) };
         directory.apply_change(report(1, failed(8, "released wording"))).unwrap();
-        for (_, failed) in reports_for(&directory, vec![(1, failed(entry, "current wording"))]) {
+        for (_, failed) in failure_reports_to_send(&directory, vec![(1, failed(entry, "current wording"))]) {
             directory.apply_change(report(2, failed)).unwrap();
         }
-        directory.skipped_in(1).len()
+        directory.skipped_commands_of_shard(1).len()
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl NodeContext {
             .await?;
         // The upgrade queries the nodes in this node's copy, which lags if another node has become the leader.
         self.router.latest_directory(deadline).await?;
-        if let Err(error) = self.upgrade(None, deadline).await {
+        if let Err(error) = self.activate_behaviour_version(None, deadline).await {
             tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
         }
         if self.router.latest_directory(deadline).await?.has_balancer() {
@@ -54,7 +54,7 @@ impl NodeContext {
     /// Returns the newest behaviour version that a node supports, or `None` if it does not respond in time.
     async fn newest_version_of(&self, node: NodeId, entry: &NodeEntry, deadline: Instant) -> Option<u16> {
         loop {
-            if let Ok(release) = self.router.release_at(node, &entry.peer_address).await {
+            if let Ok(release) = self.router.fetch_release_at_address(node, &entry.peer_address).await {
                 return u16::try_from(release.behaviour).ok();
             }
             if Instant::now() >= deadline {

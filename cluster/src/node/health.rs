@@ -12,7 +12,7 @@ use crate::compat_0_2_0_3::is_data_dir_mismatch;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::node::log_archive::{ArchiveStatus, Archiver};
+use crate::node::log_archive::{ArchiveStatus, LogArchiver};
 use crate::peer_request::PeerRequest;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -55,11 +55,11 @@ pub(crate) struct HostResources {
 
 impl HealthProbeState {
     /// Returns the node's certificate and trust settings, or `None` in plaintext mode.
-    pub(crate) fn credentials(&self) -> Option<&Credentials> {
+    pub(crate) fn tls_credentials(&self) -> Option<&Credentials> {
         self.host.as_ref()?.credentials.as_ref()
     }
 
-    pub(crate) fn of(host: Option<HostResources>) -> Self {
+    pub(crate) fn from_host_resources(host: Option<HostResources>) -> Self {
         let backup = host
             .as_ref()
             .and_then(|host| std::fs::read_to_string(host.data.join(LAST_BACKUP_TIME_FILE)).ok());
@@ -92,11 +92,11 @@ impl HealthProbeState {
 
 impl NodeContext {
     /// Returns which groups can commit, and the state of this node's host.
-    pub(crate) async fn health(&self) -> wire::HealthReply {
+    pub(crate) async fn probe_health(&self) -> wire::HealthReply {
         self.health_with_findings().await.0
     }
 
-    /// Like [`Self::health`], and also returns the entries of `refusals` and `refused` with their codes.
+    /// Like [`Self::probe_health`], and also returns the entries of `refusals` and `refused` with their codes.
     pub(crate) async fn health_with_findings(&self) -> (wire::HealthReply, Vec<Finding>) {
         let groups = {
             // Concurrent callers wait for the lock and get the same result.
@@ -193,7 +193,7 @@ impl NodeContext {
 
     /// Returns this node's view of the archive lag of each of its groups.
     fn archive_health(&self) -> Vec<wire::ArchiveHealth> {
-        let status = self.archiver.as_ref().map(Archiver::statuses).unwrap_or_default();
+        let status = self.archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
         let health = |(group, status): (u32, ArchiveStatus)| wire::ArchiveHealth {
             group,
             behind_ms: u64::try_from(status.lag().as_millis()).unwrap_or(u64::MAX),
@@ -208,15 +208,15 @@ impl NodeContext {
         let deadline = Instant::now() + PROBE_TIMEOUT;
         let probes = directory.shards.iter().map(|shard| async move {
             let request = PeerRequest::Submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
-            let result = self.router.request(GroupId(shard.group), &request, deadline).await;
+            let result = self.router.request_from_leader(GroupId(shard.group), &request, deadline).await;
             let time_ahead_ms = self.time_ahead_ms(GroupId(shard.group), deadline).await;
-            wire::GroupHealth { time_ahead_ms, ..health_of(shard.group, result.map(|_| ())) }
+            wire::GroupHealth { time_ahead_ms, ..to_group_health(shard.group, result.map(|_| ())) }
         });
         let directory_status = async {
             if !directory.is_initialised() {
                 return None;
             }
-            Some(health_of(
+            Some(to_group_health(
                 0,
                 self.router.request_directory(&PeerRequest::ReadIndex, deadline).await.map(|_| ()),
             ))
@@ -242,7 +242,7 @@ impl NodeContext {
     }
 }
 
-fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
+fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
     let error = match result {
         // A busy group is still making progress.
         Ok(()) | Err(ServeError::Busy) => String::new(),

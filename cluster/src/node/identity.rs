@@ -107,7 +107,7 @@ impl DataDirectoryIdentity {
     }
 }
 
-fn corrupt() -> io::Error {
+fn corrupt_identity_error() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{IDENTITY_FILE_NAME} is corrupt"))
 }
 
@@ -116,7 +116,7 @@ fn read_data_dir_id(file: &dyn File) -> io::Result<u64> {
     file.read_at(&mut bytes, 0)?;
     let mut fields = read_u64s(&bytes);
     let (folder_id, inverse) = (fields.next().unwrap_or(0), fields.next().unwrap_or(0));
-    if folder_id == 0 || inverse != !folder_id { Err(corrupt()) } else { Ok(folder_id) }
+    if folder_id == 0 || inverse != !folder_id { Err(corrupt_identity_error()) } else { Ok(folder_id) }
 }
 
 fn create_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
@@ -207,7 +207,7 @@ mod tests {
             DataDirectoryIdentity::open(&MemoryDisk::new()).unwrap().instance.data_dir_id,
             first.instance.data_dir_id
         );
-        disk.flip(Path::new(IDENTITY_FILE_NAME), 3, 2);
+        disk.flip_bit(Path::new(IDENTITY_FILE_NAME), 3, 2);
         assert!(
             DataDirectoryIdentity::open(&disk).err().unwrap().to_string().contains("IDENTITY is corrupt")
         );
@@ -220,13 +220,13 @@ mod tests {
             let seen = |number| BTreeMap::from([(7, NodeStart { data_dir_id: 9, number, nonce: 5 })]);
             let mut identity = DataDirectoryIdentity::open(&disk).unwrap();
             identity.write_peers(seen(1)).unwrap();
-            disk.fail(fen_store::disk::InjectedFault {
-                call: Some(fen_store::disk::Call::Write),
+            disk.inject_fault(fen_store::disk::InjectedFault {
+                call: Some(fen_store::disk::DiskCallKind::Write),
                 after: 0,
-                effect: fen_store::disk::Effect::Halt,
+                effect: fen_store::disk::InjectedFaultEffect::Halt,
             });
             assert!(identity.write_peers(seen(2)).is_err());
-            disk.crash(seed);
+            disk.simulate_power_loss(seed);
             let reopened = DataDirectoryIdentity::open(&disk).unwrap();
             assert!(
                 reopened.peers == seen(1) || reopened.peers == seen(2),

@@ -16,9 +16,11 @@ pub(crate) async fn maintain_indexes(router: ShardRouter, proposer: Proposer) {
     let Some(index) = proposer.lookup() else { return };
     let shard = proposer.group().id();
     let mut last_reported: Option<BrokenIndex> = None;
-    while router.serves(&proposer) {
+    while router.is_current_proposer(&proposer) {
         let (serving, served) = (router.clone(), proposer.clone());
-        if let Ok(broken) = proposer.feed_indexes(index.clone(), move || serving.serves(&served)).await {
+        if let Ok(broken) =
+            proposer.feed_indexes(index.clone(), move || serving.is_current_proposer(&served)).await
+        {
             if let Some(error) = broken.as_ref().filter(|_| broken != last_reported) {
                 tracing::warn!(shard = shard.0, fault = %error, "a secondary index is broken");
             }

@@ -38,7 +38,7 @@ fn push<T>(buffer: &Mutex<VecDeque<T>>, capacity: usize, item: T) {
     buffer.push_back(item);
 }
 
-fn to_vec<T: Clone>(buffer: &Mutex<VecDeque<T>>) -> Vec<T> {
+fn copy_buffer<T: Clone>(buffer: &Mutex<VecDeque<T>>) -> Vec<T> {
     buffer.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
 }
 
@@ -48,41 +48,41 @@ fn now_ms() -> u64 {
 
 impl RecentActivity {
     /// Records an event.
-    pub(crate) fn record(&self, kind: EventKind, text: String) {
+    pub(crate) fn record_event(&self, kind: EventKind, text: String) {
         push(&self.events, ACTIVITY_EVENTS_MAX, Event { at_ms: now_ms(), kind: kind.into(), text });
     }
 
     /// Attaches the context of the node to report on.
-    pub(crate) fn attach(&self, context: &Arc<NodeContext>) {
+    pub(crate) fn attach_context(&self, context: &Arc<NodeContext>) {
         // A node has only one context.
         let _first = self.context.set(Arc::downgrade(context));
     }
 
     /// Returns the node's context, once it has started.
-    pub(crate) fn context(&self) -> Option<Arc<NodeContext>> {
+    pub(crate) fn node_context(&self) -> Option<Arc<NodeContext>> {
         self.context.get().and_then(Weak::upgrade)
     }
 
     /// Returns this node's report. The future is boxed because it is recursive: a report queries shards,
     /// which may request a report.
-    pub(crate) fn report(&self) -> BoxFuture<'static, Option<NodeReport>> {
-        let context = self.context();
+    pub(crate) fn build_node_report(&self) -> BoxFuture<'static, Option<NodeReport>> {
+        let context = self.node_context();
         Box::pin(async move {
             let context = context?;
-            let health = context.health().await;
-            Some(context.report_with(health))
+            let health = context.probe_health().await;
+            Some(context.build_report_with_health(health))
         })
     }
 }
 
 impl NodeContext {
-    fn report_with(&self, health: fen_api::wire::HealthReply) -> NodeReport {
+    fn build_report_with_health(&self, health: fen_api::wire::HealthReply) -> NodeReport {
         let recent = self.router.recent_activity();
         NodeReport {
             status: Some(self.status()),
             health: Some(health),
-            samples: to_vec(&recent.samples),
-            events: to_vec(&recent.events),
+            samples: copy_buffer(&recent.samples),
+            events: copy_buffer(&recent.events),
         }
     }
 }
@@ -119,7 +119,7 @@ pub(crate) async fn sample_loop(context: Arc<NodeContext>) {
             push(
                 &context.router.recent_activity().samples,
                 ACTIVITY_SAMPLES_MAX,
-                sample_of(&context, &before, &current, interval),
+                build_activity_sample(&context, &before, &current, interval),
             );
         }
         (before, is_first) = (current, false);
@@ -148,7 +148,7 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
     current
 }
 
-fn sample_of(
+fn build_activity_sample(
     context: &NodeContext,
     before: &WorkCounters,
     current: &WorkCounters,

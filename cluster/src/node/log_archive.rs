@@ -32,18 +32,18 @@ mod file_ops;
 mod interval;
 mod merging;
 
-pub(crate) use archiver::{ArchiveStatus, Archiver};
-pub(crate) use catalogue::{ArchivePosition, LogArchiveCatalogue, path_of};
+pub(crate) use archiver::{ArchiveStatus, LogArchiver};
+pub(crate) use catalogue::{ArchivePosition, LogArchiveCatalogue, range_file_path};
 pub(crate) use chain::VerifiedLogChain;
 pub(crate) use continuity::has_diverged;
-pub(crate) use file_ops::{list, read_file};
+pub(crate) use file_ops::{list_directory, read_file};
 pub(crate) use interval::read_archive_interval;
 pub(crate) use merging::read;
 
 use crate::{directory, entry_batch};
 use bytes::Bytes;
 use fen_raft::{CommittedEntry, EntryBatch, GroupId, LogPosition};
-use fen_store::log_archive::{Entry, LogOwner};
+use fen_store::log_archive::{ArchivedLogEntry, LogOwner};
 use std::path::PathBuf;
 
 /// Returns a group's directory in an archive.
@@ -61,8 +61,8 @@ pub(crate) fn log_time_of(group: GroupId, entry_batch: &EntryBatch) -> u64 {
 }
 
 /// Converts an entry to its archive file representation.
-fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> Entry<'_> {
-    Entry {
+fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> ArchivedLogEntry<'_> {
+    ArchivedLogEntry {
         index: entry.position.index,
         term: entry.position.term,
         kind: entry.kind,
@@ -73,7 +73,7 @@ fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> Entry<'_> {
 }
 
 /// The inverse of [`to_archive_entry`].
-pub(crate) fn from_archive_entry(entry: &Entry<'_>) -> CommittedEntry {
+pub(crate) fn from_archive_entry(entry: &ArchivedLogEntry<'_>) -> CommittedEntry {
     CommittedEntry {
         position: LogPosition { term: entry.term, index: entry.index },
         kind: entry.kind,

@@ -29,14 +29,14 @@ pub(crate) async fn log_leader_and_peer_changes(router: ShardRouter) {
                     tracing::warn!(peer = node, %reason, "peer is unreachable");
                     router
                         .recent_activity()
-                        .record(EventKind::Peer, format!("node {node} is unreachable: {reason}"));
+                        .record_event(EventKind::Peer, format!("node {node} is unreachable: {reason}"));
                     unreachable.insert(*node, reason);
                 }
                 (None, Some(_)) => {
                     tracing::info!(peer = node, "peer is reachable again");
                     router
                         .recent_activity()
-                        .record(EventKind::Peer, format!("node {node} is reachable again"));
+                        .record_event(EventKind::Peer, format!("node {node} is reachable again"));
                     unreachable.remove(node);
                 }
                 (Some(_) | None, _) => {}
@@ -59,7 +59,7 @@ fn report_leader(
     let (name, term) = (name(group.0), status.term);
     let leader_text =
         status.leader.map_or("no leader".to_owned(), |leader| format!("leader is node {}", leader.0));
-    router.recent_activity().record(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
+    router.recent_activity().record_event(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
     if let Some(leader) = status.leader {
         tracing::info!(group = group.0, leader = leader.0, term = status.term, "group has a new leader");
     } else {

@@ -51,7 +51,7 @@ impl NodeContext {
         let until = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
         let (id, address) = (NodeId(node.id), &node.peer_address);
         let release_info = loop {
-            match self.router.release_at(id, address).await {
+            match self.router.fetch_release_at_address(id, address).await {
                 Ok(release_info) => break release_info,
                 Err(_error) if Instant::now() + RETRY_DELAY < until => tokio::time::sleep(RETRY_DELAY).await,
                 Err(error) => {
@@ -80,7 +80,7 @@ impl NodeContext {
     ) -> Result<(), MemberCheckError> {
         let directory = self.router.directory();
         // The cluster directory itself reports an unknown node.
-        let Some(entry) = directory.node(NodeId(node)) else { return Ok(()) };
+        let Some(entry) = directory.node_entry(NodeId(node)) else { return Ok(()) };
         let (peer_address, client_address) = (entry.peer_address.clone(), entry.client_address.clone());
         self.check_reachable(&wire::Node { id: node, peer_address, client_address }, deadline).await
     }
@@ -121,10 +121,10 @@ impl NodeContext {
         self.check_reachable(node, deadline).await?;
         let directory = self.router.directory();
         let id = NodeId(node.id);
-        let Some(known) = directory.node(id) else { return Ok(()) };
+        let Some(known) = directory.node_entry(id) else { return Ok(()) };
         if known.peer_address != node.peer_address
-            && let Ok(at_old) = self.router.release_at(id, &known.peer_address).await
-            && let Ok(at_new) = self.router.release_at(id, &node.peer_address).await
+            && let Ok(at_old) = self.router.fetch_release_at_address(id, &known.peer_address).await
+            && let Ok(at_new) = self.router.fetch_release_at_address(id, &node.peer_address).await
             && at_old.start != at_new.start
         {
             return Err(MemberCheckError::Other(ServeError::Rejected(format!(

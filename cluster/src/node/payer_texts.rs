@@ -14,7 +14,7 @@ pub(crate) mod catch_up;
 mod routing;
 
 use crate::error::ServeError;
-use crate::peer_request::{Digest, RemittanceTextsRequest};
+use crate::peer_request::{RemittanceTextsRequest, Sha256Digest};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_raft::Executor;
@@ -67,7 +67,7 @@ fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
     Some((offset.parse().ok()?, length.parse().ok()?))
 }
 
-fn digest(names: &BTreeSet<String>) -> Digest {
+fn digest_of_names(names: &BTreeSet<String>) -> Sha256Digest {
     let mut hash = Sha256::new();
     for name in names {
         hash.update(name);
@@ -97,7 +97,7 @@ impl RemittanceTextStore {
     /// Handles a request for this node's texts.
     async fn serve(&self, request: RemittanceTextsRequest) -> Result<Bytes, ServeError> {
         let store = self.clone();
-        let result = self.executor.run_blocking(move || store.handle(request)).await.flatten();
+        let result = self.executor.run_blocking(move || store.handle_request(request)).await.flatten();
         result.map_err(|error| {
             let (kind, text) = (error.kind(), error.to_string());
             if kind == io::ErrorKind::InvalidInput {
@@ -110,7 +110,7 @@ impl RemittanceTextStore {
         })
     }
 
-    fn handle(&self, request: RemittanceTextsRequest) -> io::Result<Bytes> {
+    fn handle_request(&self, request: RemittanceTextsRequest) -> io::Result<Bytes> {
         Ok(match request {
             RemittanceTextsRequest::Store(chunk) => {
                 self.write_chunk(&chunk)?;
@@ -118,7 +118,7 @@ impl RemittanceTextStore {
             }
             RemittanceTextsRequest::Read(query) => self.read(&query)?.encode_to_vec().into(),
             RemittanceTextsRequest::List(query) => {
-                let keys = self.list(records::wide(query.key), query.of_loans)?;
+                let keys = self.list_keys_after(records::wide(query.key), query.of_loans)?;
                 ids_message(keys).encode_to_vec().into()
             }
             RemittanceTextsRequest::Erase(query) => {
@@ -126,8 +126,8 @@ impl RemittanceTextStore {
                 Bytes::new()
             }
             RemittanceTextsRequest::Names(peer_digest, after) => {
-                let names = self.names()?;
-                if digest(&names) == peer_digest {
+                let names = self.list_stored_names()?;
+                if digest_of_names(&names) == peer_digest {
                     return Ok(Bytes::new());
                 }
                 let remaining = names.range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
@@ -184,7 +184,7 @@ impl RemittanceTextStore {
     }
 
     /// Returns the names of the stored texts and tombstones, excluding incomplete uploads.
-    fn names(&self) -> io::Result<BTreeSet<String>> {
+    fn list_stored_names(&self) -> io::Result<BTreeSet<String>> {
         let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
         Ok(names.into_iter().filter(|name| !name.ends_with(UPLOADING_EXTENSION)).collect())
     }
@@ -192,7 +192,11 @@ impl RemittanceTextStore {
     /// Returns the erased ranges of a file's texts.
     fn erased_ranges(&self, key: u128) -> io::Result<Vec<(u64, u64)>> {
         let key = format!("{key:032x}.");
-        Ok(self.names()?.iter().filter_map(|name| parse_erased_range(name.strip_prefix(&key)?)).collect())
+        Ok(self
+            .list_stored_names()?
+            .iter()
+            .filter_map(|name| parse_erased_range(name.strip_prefix(&key)?))
+            .collect())
     }
 
     /// Opens a file's texts, if they are complete.
@@ -216,7 +220,7 @@ impl RemittanceTextStore {
     }
 
     /// Returns the keys greater than `after`, in order.
-    fn list(&self, after: u128, loans_only: bool) -> io::Result<BTreeSet<u128>> {
+    fn list_keys_after(&self, after: u128, loans_only: bool) -> io::Result<BTreeSet<u128>> {
         let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
         let keys = names.iter().filter_map(|name| {
             let (key, kind) = name.split_once('.')?;
@@ -279,7 +283,7 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    fn chunk(offset: u64, content: &[u8], size: u64) -> wire::TextsPiece {
+    fn sample_chunk(offset: u64, content: &[u8], size: u64) -> wire::TextsPiece {
         let key = records::halves(7);
         wire::TextsPiece { key, has_loans: true, offset, content: content.to_vec(), size }
     }
@@ -292,24 +296,24 @@ mod tests {
                 .read(&wire::TextsQuery { key: records::halves(7), offset, length, of_loans: false })
                 .unwrap()
         };
-        assert!(store.write_chunk(&chunk(4, b"Li", 6)).is_err(), "the first chunk is missing");
-        store.write_chunk(&chunk(0, b"Anna", 6)).unwrap();
+        assert!(store.write_chunk(&sample_chunk(4, b"Li", 6)).is_err(), "the first chunk is missing");
+        store.write_chunk(&sample_chunk(0, b"Anna", 6)).unwrap();
         assert_eq!(read(0, 9).size, 0, "the upload is incomplete");
         for _again in 0..2 {
-            store.write_chunk(&chunk(4, b"Li", 6)).unwrap();
+            store.write_chunk(&sample_chunk(4, b"Li", 6)).unwrap();
         }
         assert_eq!((read(2, 9).content, read(9, 9).content), (b"naLi".to_vec(), Vec::new()));
-        assert_eq!(store.list(0, true).unwrap(), [7].into());
-        assert_eq!(store.list(7, false).unwrap(), BTreeSet::new());
+        assert_eq!(store.list_keys_after(0, true).unwrap(), [7].into());
+        assert_eq!(store.list_keys_after(7, false).unwrap(), BTreeSet::new());
         let part = wire::TextsQuery { key: records::halves(7), offset: 0, length: 4, of_loans: false };
         store.erase(&part).unwrap();
         assert_eq!(read(0, 9).content, b"\0\0\0\0Li");
         assert!(store.erase(&wire::TextsQuery { offset: 4, ..part }).is_err());
         let name = "00000000000000000000000000000007";
         let names = [format!("{name}.erased-0-4"), format!("{name}.loans")];
-        assert_eq!(store.names().unwrap(), names.into());
+        assert_eq!(store.list_stored_names().unwrap(), names.into());
         store.erase(&wire::TextsQuery { length: 0, ..part }).unwrap();
-        assert_eq!((read(0, 9).size, store.list(0, false).unwrap()), (0, BTreeSet::new()));
-        assert!(store.write_chunk(&chunk(0, b"Anna", 6)).unwrap_err().to_string().contains("erased"));
+        assert_eq!((read(0, 9).size, store.list_keys_after(0, false).unwrap()), (0, BTreeSet::new()));
+        assert!(store.write_chunk(&sample_chunk(0, b"Anna", 6)).unwrap_err().to_string().contains("erased"));
     }
 }

@@ -16,7 +16,7 @@ pub(crate) fn is_payment(call: &str) -> bool {
     )
 }
 
-fn bucket_of(us: u64) -> usize {
+fn latency_bucket_index(us: u64) -> usize {
     let power = us.max(8).ilog2();
     let within = if us < 8 { us } else { (us >> (power - 3)) & 7 };
     let power = if us < 8 { 0 } else { power - 2 };
@@ -32,18 +32,18 @@ fn upper_bound(bucket: usize) -> u64 {
 }
 
 /// Records one latency.
-pub(crate) fn record(latency: Duration) {
+pub(crate) fn record_latency(latency: Duration) {
     let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
-    COUNTS[bucket_of(us)].fetch_add(1, Ordering::Relaxed);
+    COUNTS[latency_bucket_index(us)].fetch_add(1, Ordering::Relaxed);
 }
 
 /// Returns the 99th percentile latency since the last call in microseconds, or 0 if there were no payments.
 pub(crate) fn take_p99_us() -> u64 {
     let counts = COUNTS.each_ref().map(|count| u64::from(count.swap(0, Ordering::Relaxed)));
-    p99(&counts)
+    p99_latency_us(&counts)
 }
 
-fn p99(counts: &[u64]) -> u64 {
+fn p99_latency_us(counts: &[u64]) -> u64 {
     let total: u64 = counts.iter().sum();
     let mut remaining = (total * 99).div_ceil(100);
     for (bucket, count) in counts.iter().enumerate() {
@@ -62,15 +62,15 @@ mod tests {
     #[test]
     fn reported_latency_is_at_most_an_eighth_too_high() {
         for us in [0, 1, 7, 8, 9, 15, 16, 17, 999, 1_000, 123_456, 10_000_000] {
-            let reported = upper_bound(bucket_of(us));
+            let reported = upper_bound(latency_bucket_index(us));
             assert!(reported >= us && reported <= us + us / 8, "{us}: {reported}");
         }
         let mut counts = [0; LATENCY_BUCKET_COUNT];
-        (counts[bucket_of(1_000)], counts[bucket_of(90_000)]) = (99, 1);
-        assert_eq!(p99(&counts), upper_bound(bucket_of(1_000)));
-        counts[bucket_of(90_000)] = 2;
-        assert_eq!(p99(&counts), upper_bound(bucket_of(90_000)));
-        assert_eq!(p99(&[0; LATENCY_BUCKET_COUNT]), 0);
-        assert!(bucket_of(u64::MAX) < LATENCY_BUCKET_COUNT);
+        (counts[latency_bucket_index(1_000)], counts[latency_bucket_index(90_000)]) = (99, 1);
+        assert_eq!(p99_latency_us(&counts), upper_bound(latency_bucket_index(1_000)));
+        counts[latency_bucket_index(90_000)] = 2;
+        assert_eq!(p99_latency_us(&counts), upper_bound(latency_bucket_index(90_000)));
+        assert_eq!(p99_latency_us(&[0; LATENCY_BUCKET_COUNT]), 0);
+        assert!(latency_bucket_index(u64::MAX) < LATENCY_BUCKET_COUNT);
     }
 }

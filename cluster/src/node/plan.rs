@@ -27,7 +27,7 @@ pub(crate) struct BalancerView {
 
 impl ReconcilerPlan {
     /// Returns the steps for `directory`, which may be newer than the one that was compared.
-    pub(crate) fn steps(&self, directory: &Arc<Directory>) -> Vec<String> {
+    pub(crate) fn steps_for_directory(&self, directory: &Arc<Directory>) -> Vec<String> {
         if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
             return self.steps.clone();
         }
@@ -35,7 +35,7 @@ impl ReconcilerPlan {
     }
 
     /// Returns the balancer's view, or `None` if it is older than `directory`.
-    pub(crate) fn balancer(&self, directory: &Arc<Directory>) -> Option<BalancerView> {
+    pub(crate) fn current_balancer_view(&self, directory: &Arc<Directory>) -> Option<BalancerView> {
         let is_current = self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory));
         is_current.then(|| self.balancer.clone())
     }
@@ -65,7 +65,7 @@ impl BalancerView {
         for shard in &mut placement.shards {
             shard.is_pinned = false;
         }
-        let planned = placement.plan(LISTED_MOVES_MAX + 1);
+        let planned = placement.plan_moves(LISTED_MOVES_MAX + 1);
         let moves = planned.iter().take(LISTED_MOVES_MAX).map(|planned| wire::RebalanceMove {
             shard: planned.group,
             from: planned.from,

@@ -25,8 +25,8 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
         // A removed node stops receiving the directory's log before the entry that retires it.
         reasons.push("this node is leaving the cluster, or has left it".to_owned());
     }
-    reasons.extend(context.router.fence().map(|fence| fence.message()));
-    let health = context.health().await;
+    reasons.extend(context.router.site_fence().map(|fence| fence.rejection_message()));
+    let health = context.probe_health().await;
     let (working, failed): (Vec<_>, Vec<_>) = health.groups.iter().partition(|group| group.fault.is_empty());
     if working.iter().all(|group| GroupId(group.group) == GroupId::DIRECTORY) {
         reasons.extend(
@@ -35,7 +35,7 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
     }
     let is_local = |group: &GroupId| {
         *group == GroupId::DIRECTORY
-            || directory.shard(*group).is_some_and(|shard| shard.wanted.contains(&node))
+            || directory.shard_entry(*group).is_some_and(|shard| shard.wanted.contains(&node))
     };
     let local = working.iter().map(|group| GroupId(group.group)).filter(is_local);
     reasons.extend(

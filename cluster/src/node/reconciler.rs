@@ -52,7 +52,7 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
         let directory = changes.borrow_and_update().clone();
         let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
         let (steps, balancer) = if is_leader && directory.is_initialised() {
-            timers.observe(&router, &directory);
+            timers.update_for_round(&router, &directory);
             let (stalls, timers, leaders) = (&mut stalls, &mut timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
@@ -103,8 +103,8 @@ impl ReconcilerRound<'_> {
         for shard in &self.directory.shards {
             let group = GroupId(shard.group);
             let is_settled = self.reconcile_group(group, &shard.wanted, &[]).await;
-            if is_settled && sorted(&shard.holders) != sorted(&shard.wanted) {
-                self.change(&DirectoryChange::MembersLeft { group: shard.group }).await;
+            if is_settled && sorted_ids(&shard.holders) != sorted_ids(&shard.wanted) {
+                self.try_change_directory(&DirectoryChange::MembersLeft { group: shard.group }).await;
             }
             // Do not act on state that came from another site's log.
             if self.router.read_only_reason().is_none() {
@@ -120,11 +120,11 @@ impl ReconcilerRound<'_> {
         }
         self.record_data_dir_ids().await;
         for node in &self.directory.leaving {
-            if self.directory.groups().any(|shard| shard.holders.contains(node)) {
+            if self.directory.all_shard_entries().any(|shard| shard.holders.contains(node)) {
                 continue;
             }
             if self.steps.is_empty() {
-                self.change(&DirectoryChange::Retire { node: *node }).await;
+                self.try_change_directory(&DirectoryChange::Retire { node: *node }).await;
             }
         }
         let balancer = if self.directory.has_balancer() {
@@ -144,12 +144,13 @@ impl ReconcilerRound<'_> {
         for node in directory.nodes.keys().filter(|node| !directory.folders.contains_key(node)) {
             // An unresponsive node is recorded once it responds.
             if let Some(folder_id) = self.router.data_dir_id_of(*node) {
-                self.change(&DirectoryChange::Identify { node: *node, folder: folder_id }).await;
+                self.try_change_directory(&DirectoryChange::Identify { node: *node, folder: folder_id })
+                    .await;
             }
         }
     }
 
-    async fn change(&mut self, change: &DirectoryChange) {
+    async fn try_change_directory(&mut self, change: &DirectoryChange) {
         if let Err(error) = self.router.submit_directory_change(change, Instant::now() + STEP_TIMEOUT).await {
             self.steps.push(format!("cannot change the cluster directory at the moment: {error}"));
         }
@@ -229,7 +230,7 @@ impl ReconcilerRound<'_> {
         let MembershipStep::SetVoters(voters) = step else { return None };
         for node in voters.iter().filter(|node| !status.voters.contains(node)) {
             let address = self.directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
-            if self.router.release_of(NodeId(*node), address).await.is_err() {
+            if self.router.fetch_node_release(NodeId(*node), address).await.is_err() {
                 return Some(*node);
             }
         }
@@ -245,11 +246,11 @@ impl ReconcilerRound<'_> {
             let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
             return membership::serve_membership_request(&directory, request).await;
         }
-        self.call(group, &PeerRequest::Membership(request)).await
+        self.request_from_leader(group, &PeerRequest::Membership(request)).await
     }
 
-    async fn call(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
-        Ok(self.router.request(group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
+    async fn request_from_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        Ok(self.router.request_from_leader(group, request, Instant::now() + STEP_TIMEOUT).await?.bytes)
     }
 
     async fn submit_loan_command(
@@ -259,7 +260,8 @@ impl ReconcilerRound<'_> {
     ) -> Result<wire::LoanReply, ServeError> {
         let kind = if AgreementCommand::is_one(&command) { kind::AGREEMENTS } else { kind::LOANS };
         let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
-        peer_request::decode_message(self.call(group, &request).await?).map_err(ServeError::Unavailable)
+        peer_request::decode_message(self.request_from_leader(group, &request).await?)
+            .map_err(ServeError::Unavailable)
     }
 
     /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.
@@ -270,8 +272,10 @@ impl ReconcilerRound<'_> {
         }
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
         let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::ACTIVATE_BEHAVIOUR, body });
-        match self.call(GroupId(group), &request).await {
-            Ok(_done) => self.change(&DirectoryChange::BehaviourReached { group, version }).await,
+        match self.request_from_leader(GroupId(group), &request).await {
+            Ok(_done) => {
+                self.try_change_directory(&DirectoryChange::BehaviourReached { group, version }).await
+            }
             Err(error) => {
                 self.steps.push(format!("shard {group}: activating version {version}: {error}"));
             }
@@ -287,12 +291,12 @@ impl ReconcilerRound<'_> {
         while let Some(update) = self.directory.access.next_shard_update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
             let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::REPLACE_GRANTS, body });
-            if let Err(error) = self.call(GroupId(group), &request).await {
+            if let Err(error) = self.request_from_leader(GroupId(group), &request).await {
                 self.steps.push(format!("shard {group}: the latest grants are not applied yet: {error}"));
                 return;
             }
             since = update.version;
-            self.change(&DirectoryChange::Granted { group, version: since }).await;
+            self.try_change_directory(&DirectoryChange::Granted { group, version: since }).await;
         }
     }
 
@@ -313,7 +317,7 @@ impl ReconcilerRound<'_> {
                         self.steps.push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
                         return;
                     }
-                    self.change(&DirectoryChange::ProductsRegistered {
+                    self.try_change_directory(&DirectoryChange::ProductsRegistered {
                         group: shard.group,
                         count: index + 1,
                     })
@@ -331,7 +335,7 @@ impl ReconcilerRound<'_> {
     async fn close_days(&mut self, shard: &ShardEntry) {
         let Some(through) = self.directory.closed_through else { return };
         let group = GroupId(shard.group);
-        let date = match self.call(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
+        let date = match self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
             Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
             Err(error) => {
                 self.steps.push(format!("shard {}: {error}", shard.group));
@@ -361,7 +365,7 @@ impl ReconcilerRound<'_> {
     }
 }
 
-fn sorted(ids: &[u64]) -> Vec<u64> {
+fn sorted_ids(ids: &[u64]) -> Vec<u64> {
     let mut ids = ids.to_vec();
     ids.sort_unstable();
     ids

@@ -18,12 +18,12 @@ use crate::shard::copy_start::CopyStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::reads::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::shard::shard_dir::ShardDir;
-use crate::shard::snapshot::{Snapshot, install};
+use crate::shard::snapshot::{ShardSnapshot, install};
 use bytes::{Buf, Bytes, BytesMut};
 use fen_api::wire;
 use fen_ledger::shard::Repairer;
 use fen_net::NodeId;
-use fen_raft::{Executor, GroupId, Inbox, SnapshotPart, StateSnapshotContent};
+use fen_raft::{Executor, GroupId, SnapshotInbox, SnapshotPart, StateSnapshotContent};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::SegmentHash;
 use std::sync::Arc;
@@ -51,22 +51,22 @@ fn count_corruption(kind: &'static str, status: &'static str) {
 /// Returns a shard's other replicas according to the cluster directory.
 fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
     let directory = router.directory();
-    let shard = directory.shard(group);
+    let shard = directory.shard_entry(group);
     let holders = shard.map_or(&[][..], |shard| &shard.holders);
     holders.iter().copied().map(NodeId).filter(|holder| *holder != router.node()).collect()
 }
 
 /// Scrubs a shard's segments in turn, and its index after each pass, for as long as this node serves the
 /// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses.
-pub(crate) async fn scrub(router: ShardRouter, proposer: Proposer) {
+pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let mut unthrottled = 0;
-    while router.serves(&proposer) {
+    while router.is_current_proposer(&proposer) {
         let Ok(journal) = proposer.group().read_local(|machine| machine.shard().journal().clone()).await
         else {
             return;
         };
-        if next >= journal.chunks() {
+        if next >= journal.sealed_chunk_count() {
             next = 0;
             let for_thread = journal.clone();
             if let Ok(Err(error)) = executor.run_blocking(move || for_thread.repair_index()).await {
@@ -78,7 +78,7 @@ pub(crate) async fn scrub(router: ShardRouter, proposer: Proposer) {
             count_corruption("index", "found");
             count_corruption("index", "mended");
         }
-        if next < journal.chunks() {
+        if next < journal.sealed_chunk_count() {
             let (number, for_thread) = (next, journal.clone());
             next += 1;
             let verified = executor.run_blocking(move || for_thread.verify_segment(number)).await;
@@ -92,7 +92,7 @@ pub(crate) async fn scrub(router: ShardRouter, proposer: Proposer) {
         }
         let pause = tokio::time::timeout(SCRUB_INTERVAL, proposer.repair_signal().notified());
         if pause.await.is_ok() {
-            (next, unthrottled) = (journal.chunks(), journal.chunks());
+            (next, unthrottled) = (journal.sealed_chunk_count(), journal.sealed_chunk_count());
         }
     }
 }
@@ -103,7 +103,7 @@ pub(crate) async fn scrub(router: ShardRouter, proposer: Proposer) {
 ///
 /// The state machine holds only one end of a channel. It ends once the node's router drops it, and it does
 /// not keep the router alive.
-pub(crate) fn repairer(
+pub(crate) fn build_segment_repairer(
     router: ShardRouter,
     executor: Executor,
     group: GroupId,
@@ -214,7 +214,7 @@ async fn fetch_segment(
 /// Fetches shard snapshots from replicas that have them.
 pub(crate) struct SnapshotFetcher<'a> {
     pub(crate) router: &'a ShardRouter,
-    pub(crate) inbox: &'a Inbox,
+    pub(crate) inbox: &'a SnapshotInbox,
     pub(crate) executor: &'a Executor,
 }
 
@@ -229,9 +229,9 @@ impl SnapshotFetcher<'_> {
     ) -> io::Result<NodeId> {
         count_corruption("books", "found");
         let for_thread = shard_dir.clone();
-        let journal = self.executor.run_blocking(move || for_thread.journal()).await.flatten()?;
+        let journal = self.executor.run_blocking(move || for_thread.open_journal()).await.flatten()?;
         let journal = Arc::new(journal);
-        for number in 0..journal.chunks() {
+        for number in 0..journal.sealed_chunk_count() {
             let for_thread = journal.clone();
             if self.executor.run_blocking(move || for_thread.verify_segment(number)).await?.is_err() {
                 repair_segment((self.router, self.executor), group, &journal, number).await?;
@@ -242,21 +242,26 @@ impl SnapshotFetcher<'_> {
         let local_data = move || {
             let (shard_dir, journal) = for_thread;
             let empty_checkpoint = shard_dir.next_checkpoint_dir()?.open_checkpoint_store()?.current();
-            let chunks = journal.chunks();
-            Ok::<_, io::Error>(Snapshot::new(empty_checkpoint, journal, chunks, shard_dir.disk().clone()))
+            let chunks = journal.sealed_chunk_count();
+            Ok::<_, io::Error>(ShardSnapshot::new(
+                empty_checkpoint,
+                journal,
+                chunks,
+                shard_dir.disk().clone(),
+            ))
         };
         let local_data = self.executor.run_blocking(local_data).await.flatten()?;
         let replicas = other_replicas(self.router, group);
         let (from, state_snapshot) =
-            self.fetch((group, group), &replicas, at_least, Arc::new(local_data)).await?;
-        self.install(group, state_snapshot, (shard_dir, journal), None).await?;
+            self.fetch_from_any_replica((group, group), &replicas, at_least, Arc::new(local_data)).await?;
+        self.install_snapshot(group, state_snapshot, (shard_dir, journal), None).await?;
         count_corruption("books", "mended");
         Ok(from)
     }
 
     /// Copies a shard's ledger state into the directory of another shard, whose log starts at `start`. Data
     /// that an earlier copy already contains is not fetched again.
-    pub(crate) async fn copy(
+    pub(crate) async fn copy_shard_state(
         &self,
         (source, to): (GroupId, GroupId),
         shard_dir: ShardDir,
@@ -270,20 +275,20 @@ impl SnapshotFetcher<'_> {
         let for_thread = shard_dir.clone();
         let existing = move || {
             let (journal, checkpoint) =
-                (Arc::new(for_thread.journal()?), for_thread.open_checkpoint_store()?.current());
-            let chunks = journal.chunks();
-            let existing = Snapshot::new(checkpoint, journal.clone(), chunks, for_thread.disk().clone());
+                (Arc::new(for_thread.open_journal()?), for_thread.open_checkpoint_store()?.current());
+            let chunks = journal.sealed_chunk_count();
+            let existing = ShardSnapshot::new(checkpoint, journal.clone(), chunks, for_thread.disk().clone());
             Ok::<_, io::Error>((journal, existing))
         };
         let (journal, existing) = self.executor.run_blocking(existing).await.flatten()?;
         let (from, state_snapshot) =
-            self.fetch((source, to), &replicas, at_least, Arc::new(existing)).await?;
-        self.install(to, state_snapshot, (shard_dir, journal), Some(start)).await?;
+            self.fetch_from_any_replica((source, to), &replicas, at_least, Arc::new(existing)).await?;
+        self.install_snapshot(to, state_snapshot, (shard_dir, journal), Some(start)).await?;
         Ok(from)
     }
 
     /// Fetches the snapshot from the first replica that can provide it.
-    async fn fetch(
+    async fn fetch_from_any_replica(
         &self,
         (source, to): (GroupId, GroupId),
         replicas: &[NodeId],
@@ -308,7 +313,9 @@ impl SnapshotFetcher<'_> {
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<Arc<dyn StateSnapshotContent>> {
         let (remote, mut contents_bytes) =
-            RemoteSnapshot::request(self.router, (source, replica), at_least).await.map_err(io_error)?;
+            RemoteSnapshot::request_from_peer(self.router, (source, replica), at_least)
+                .await
+                .map_err(io_error)?;
         let length = install::contents_length(&contents_bytes)?;
         while contents_bytes.len() < length {
             let rest = (length - contents_bytes.len()) as u64;
@@ -317,8 +324,8 @@ impl SnapshotFetcher<'_> {
         contents_bytes.truncate(length);
         let contents_bytes = contents_bytes.freeze();
         let contents = install::read_contents(contents_bytes.clone())?;
-        let parts = iter::once(SnapshotPart::of(&contents_bytes)).chain(contents.parts()).collect();
-        let mut incoming = self.inbox.begin(to, parts, Some(local)).await?;
+        let parts = iter::once(SnapshotPart::from_content(&contents_bytes)).chain(contents.parts()).collect();
+        let mut incoming = self.inbox.begin_receiving(to, parts, Some(local)).await?;
         for range in incoming.missing_ranges() {
             let mut offset = range.start;
             while offset < range.end {
@@ -343,7 +350,7 @@ impl SnapshotFetcher<'_> {
     }
 
     /// Installs a snapshot, as the start of another shard if `copy` is given.
-    async fn install(
+    async fn install_snapshot(
         &self,
         group: GroupId,
         state_snapshot: Arc<dyn StateSnapshotContent>,
@@ -373,7 +380,7 @@ struct RemoteSnapshot<'a> {
 impl<'a> RemoteSnapshot<'a> {
     /// Requests a peer's snapshot, waiting until it reaches `at_least`. Returns the handle and the first
     /// bytes.
-    async fn request(
+    async fn request_from_peer(
         router: &'a ShardRouter,
         (group, replica): (GroupId, NodeId),
         at_least: u64,

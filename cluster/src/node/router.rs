@@ -16,8 +16,8 @@ mod replica_reads;
 mod sites;
 mod unique_ids;
 
-use super::access::with_caller;
-use super::clocks::Clocks;
+use super::access::attach_caller;
+use super::clocks::PeerClockMonitor;
 use super::last_hour::RecentActivity;
 use super::payer_texts::RemittanceTextStore;
 use super::plan::ReconcilerPlan;
@@ -31,7 +31,7 @@ use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
 use bytes::{BufMut, Bytes, BytesMut};
-use fen_net::{Links, NodeId, StreamKind};
+use fen_net::{LinkPool, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -57,13 +57,13 @@ const SLOW_QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 #[derive(Clone)]
 pub struct ShardRouter {
     node: NodeId,
-    links: Links,
+    links: LinkPool,
     directory: watch::Receiver<Arc<Directory>>,
     proposers: Arc<RwLock<HashMap<GroupId, Proposer>>>,
     directory_group: Arc<RwLock<Option<ReplicationGroup<DirectoryMachine>>>>,
     plan: Arc<Mutex<ReconcilerPlan>>,
     /// The node's clocks, which also timestamp entries of the payment file registry.
-    clocks: Clocks,
+    clocks: PeerClockMonitor,
     /// The time at which this node was last caught up on each shard.
     last_synced: Arc<Mutex<HashMap<GroupId, Instant>>>,
     /// This node's record of the last hour.
@@ -92,7 +92,7 @@ impl ShardRouter {
     /// Creates the router of a node that observes the cluster through `directory`.
     pub fn new(
         node: NodeId,
-        links: Links,
+        links: LinkPool,
         directory: watch::Receiver<Arc<Directory>>,
         clock: Arc<dyn ProposalClock>,
     ) -> Self {
@@ -103,7 +103,7 @@ impl ShardRouter {
             proposers: Arc::default(),
             directory_group: Arc::default(),
             plan: Arc::default(),
-            clocks: Clocks::new(clock),
+            clocks: PeerClockMonitor::new(clock),
             last_synced: Arc::default(),
             recent: Arc::default(),
             texts: Arc::default(),
@@ -131,7 +131,7 @@ impl ShardRouter {
     }
 
     /// Returns this node's clock and its view of its peers' clocks.
-    pub(crate) fn clocks(&self) -> &Clocks {
+    pub(crate) fn clocks(&self) -> &PeerClockMonitor {
         &self.clocks
     }
 
@@ -180,7 +180,7 @@ impl ShardRouter {
 
     /// Returns whether this proposer still serves its shard. It does not after the node stops, or the shard
     /// moves away or restarts.
-    pub(crate) fn serves(&self, proposer: &Proposer) -> bool {
+    pub(crate) fn is_current_proposer(&self, proposer: &Proposer) -> bool {
         self.proposer(proposer.group().id()).is_some_and(|serving| serving.is_same(proposer))
     }
 
@@ -222,7 +222,7 @@ impl ShardRouter {
     ///
     /// The future is boxed because nearly everything a node does awaits it; otherwise each of those futures
     /// would embed it and be compiled with it.
-    pub fn request<'a>(
+    pub fn request_from_leader<'a>(
         &'a self,
         group: GroupId,
         request: &'a PeerRequest,
@@ -231,7 +231,7 @@ impl ShardRouter {
         self.request_via(None, group, request, deadline)
     }
 
-    /// Like [`ShardRouter::request`], but tries the presumed leader first, if there is one.
+    /// Like [`ShardRouter::request_from_leader`], but tries the presumed leader first, if there is one.
     pub(crate) fn request_via<'a>(
         &'a self,
         leader: Option<NodeId>,
@@ -290,12 +290,12 @@ impl ShardRouter {
                 ServeError::NotLeader(_)
                 | ServeError::Unavailable(_)
                 | ServeError::ShardUnavailable { .. } => match self.quorum_rejection(group) {
-                    Some(rejected) => return Err(rejected.in_shard(group)),
+                    Some(rejected) => return Err(rejected.attribute_to_shard(group)),
                     None => NO_LEADER_RETRY_DELAY,
                 },
             };
             if Instant::now() + delay >= deadline {
-                return Err(error.in_shard(group));
+                return Err(error.attribute_to_shard(group));
             }
             // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have
             // replicated the command.
@@ -353,7 +353,7 @@ impl ShardRouter {
     fn can_commit_without(&self, group: GroupId, disk_full_nodes: &BTreeSet<u64>) -> bool {
         let directory = self.directory();
         let has_disk_space = |holder: &&u64| !disk_full_nodes.contains(holder);
-        directory.shard(group).is_some_and(|shard| {
+        directory.shard_entry(group).is_some_and(|shard| {
             shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len()
         })
     }
@@ -362,7 +362,7 @@ impl ShardRouter {
     /// in turn.
     fn next_replica(&self, group: GroupId, attempt: &mut usize) -> NodeId {
         let directory = self.directory();
-        let shard = directory.shard(group);
+        let shard = directory.shard_entry(group);
         let holders = shard.map_or(&[][..], |shard| &shard.holders);
         // Leaving nodes come last. They may be lost, and waiting for them would use up every request's time.
         let is_last = |holder: &u64| directory.leaving.contains(holder) && *holder != self.node.0;
@@ -437,13 +437,13 @@ impl ShardRouter {
             return Ok(response);
         }
         let directory = self.directory();
-        let entry = directory.node(target).ok_or(ServeError::NotLeader(None))?;
-        let link = self.links.link(target, &entry.peer_address, StreamKind::Forward);
+        let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
+        let link = self.links.link_to(target, &entry.peer_address, StreamKind::Forward);
         let request = match read {
-            Some(read) => self.encode_request_for(&read.wrap(request), link.protocol()),
-            None => self.encode_request_for(&with_caller(request), link.protocol()),
+            Some(read) => self.encode_request_for(&read.attach_to_request(request), link.protocol_version()),
+            None => self.encode_request_for(&attach_caller(request), link.protocol_version()),
         };
-        match fen_raft::forward(&link, group, request, timeout).await {
+        match fen_raft::forward_to_leader(&link, group, request, timeout).await {
             Ok(response) => self.decode_response(response),
             Err(error) if error.is_overloaded() => Err(ServeError::Busy),
             Err(error) => Err(ServeError::Unavailable(error.to_string())),

@@ -52,20 +52,20 @@ async fn deliver_outbox(router: &ShardRouter, proposer: &Proposer) {
     // A stale outbox is safe to deliver, so the read needs no quorum.
     let outbox = proposer.group().read_local(|machine| machine.shard().book().security_outbox());
     let Ok(messages) = outbox.await else { return };
-    if let Err(error) = deliver(router, messages, Instant::now() + DELIVERY_TIMEOUT).await {
+    if let Err(error) = deliver_security_messages(router, messages, Instant::now() + DELIVERY_TIMEOUT).await {
         tracing::debug!(shard = proposer.group().id().0, %error, "security messages will be sent again");
     }
 }
 
 /// Delivers messages and their replies. A shard that fails does not keep messages from reaching the others.
-pub(crate) async fn deliver(
+pub(crate) async fn deliver_security_messages(
     router: &ShardRouter,
     messages: Vec<AgreementOrder>,
     deadline: Instant,
 ) -> Result<(), ServeError> {
-    let deliveries = by_shard(router, messages).into_iter().map(|(group, messages)| async move {
+    let deliveries = group_by_shard(router, messages).into_iter().map(|(group, messages)| async move {
         for chunk in messages.chunks(MESSAGES_PER_COMMAND_MAX) {
-            submit_to(router, group, chunk, deadline).await?;
+            submit_messages_to_shard(router, group, chunk, deadline).await?;
             submit(router, replies_from(router, group, chunk, deadline).await?, deadline).await?;
         }
         Ok::<(), ServeError>(())
@@ -79,7 +79,7 @@ pub(crate) async fn preview_replies(
     operations: Vec<AgreementOrder>,
     deadline: Instant,
 ) -> Result<Vec<AgreementOrder>, ServeError> {
-    let parts = by_shard(router, operations);
+    let parts = group_by_shard(router, operations);
     let queries = parts.iter().map(|(group, operations)| replies_from(router, *group, operations, deadline));
     let replies: Result<Vec<Vec<AgreementOrder>>, ServeError> = join_all(queries).await.into_iter().collect();
     Ok(replies?.concat())
@@ -91,18 +91,21 @@ pub(crate) async fn submit(
     messages: Vec<AgreementOrder>,
     deadline: Instant,
 ) -> Result<(), ServeError> {
-    for (group, messages) in by_shard(router, messages) {
-        submit_to(router, group, &messages, deadline).await?;
+    for (group, messages) in group_by_shard(router, messages) {
+        submit_messages_to_shard(router, group, &messages, deadline).await?;
     }
     Ok(())
 }
 
-fn by_shard(router: &ShardRouter, operations: Vec<AgreementOrder>) -> BTreeMap<GroupId, Vec<AgreementOrder>> {
+fn group_by_shard(
+    router: &ShardRouter,
+    operations: Vec<AgreementOrder>,
+) -> BTreeMap<GroupId, Vec<AgreementOrder>> {
     let directory = router.directory();
     let mut parts: BTreeMap<GroupId, Vec<AgreementOrder>> = BTreeMap::new();
     for operation in operations {
         parts
-            .entry(directory.shard_of_owner(OwningCustomer::of(operation.account_id)))
+            .entry(directory.shard_of_owner(OwningCustomer::from_account(operation.account_id)))
             .or_default()
             .push(operation);
     }
@@ -113,14 +116,17 @@ fn encode(operations: &[AgreementOrder]) -> Bytes {
     Bytes::from(AgreementCommand::Orders(operations.to_vec()).encode())
 }
 
-async fn submit_to(
+async fn submit_messages_to_shard(
     router: &ShardRouter,
     group: GroupId,
     messages: &[AgreementOrder],
     deadline: Instant,
 ) -> Result<(), ServeError> {
     let request = PeerRequest::Submit(PackedCommand { kind: kind::AGREEMENTS, body: encode(messages) });
-    Arc::new(Caller::cluster()).scope(router.request(group, &request, deadline)).await.map(drop)
+    Arc::new(Caller::cluster_internal())
+        .run_in_scope(router.request_from_leader(group, &request, deadline))
+        .await
+        .map(drop)
 }
 
 async fn replies_from(
@@ -130,7 +136,9 @@ async fn replies_from(
     deadline: Instant,
 ) -> Result<Vec<AgreementOrder>, ServeError> {
     let request = PeerRequest::Read(ShardQuery::SecurityReplies(encode(operations)));
-    let response = Arc::new(Caller::cluster()).scope(router.request(group, &request, deadline)).await?;
+    let response = Arc::new(Caller::cluster_internal())
+        .run_in_scope(router.request_from_leader(group, &request, deadline))
+        .await?;
     let Ok(AgreementCommand::Orders(replies)) = AgreementCommand::decode(&response.bytes) else {
         return Err(ServeError::Unavailable("a shard returned malformed security messages".to_owned()));
     };

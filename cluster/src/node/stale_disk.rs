@@ -11,7 +11,9 @@ use super::identity::DataDirectoryIdentity;
 use super::router::ShardRouter;
 use crate::error::NodeError;
 use crate::peer_request::PeerRequest;
-use fen_net::{DiskHistory, Incarnation, Link, Links, NetError, NodeId, NodeStart, ObservedDisk, StreamKind};
+use fen_net::{
+    DiskHistory, Incarnation, Link, LinkPool, NetError, NodeId, NodeStart, ObservedDisk, StreamKind,
+};
 use fen_raft::{Executor, GroupId, LogWitness};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -67,7 +69,7 @@ impl DiskIdentityRecords {
 
     /// Persists the observed starts of peers until the node stops. The pages are preallocated, so this works
     /// on a full disk.
-    pub(crate) async fn persist(self: Arc<Self>, executor: Executor) {
+    pub(crate) async fn persist_peer_starts(self: Arc<Self>, executor: Executor) {
         loop {
             self.changed.notified().await;
             let records = self.clone();
@@ -124,7 +126,7 @@ impl DiskHistory for DiskIdentityRecords {
 }
 
 /// Returns all other nodes in the cluster directory, with their addresses.
-fn peers(router: &ShardRouter) -> Vec<(NodeId, String)> {
+fn peer_addresses(router: &ShardRouter) -> Vec<(NodeId, String)> {
     let directory = router.directory();
     let others = directory.nodes.iter().filter(|(node, _)| **node != router.node().0);
     others.map(|(node, entry)| (NodeId(*node), entry.peer_address.clone())).collect()
@@ -142,8 +144,15 @@ enum HandshakeResult {
 }
 
 /// Performs one handshake by sending a request that any node can serve.
-async fn handshake(link: &Link) -> HandshakeResult {
-    match fen_raft::forward(link, GroupId::DIRECTORY, PeerRequest::Release.encode(), ATTEMPT_TIMEOUT).await {
+async fn attempt_handshake(link: &Link) -> HandshakeResult {
+    match fen_raft::forward_to_leader(
+        link,
+        GroupId::DIRECTORY,
+        PeerRequest::Release.encode(),
+        ATTEMPT_TIMEOUT,
+    )
+    .await
+    {
         // A request can be rejected only after the handshake has succeeded.
         Ok(_) | Err(NetError::Rejected(_)) => HandshakeResult::Exchanged,
         Err(NetError::Timeout { .. }) => HandshakeResult::NoResponse,
@@ -153,10 +162,10 @@ async fn handshake(link: &Link) -> HandshakeResult {
 
 /// Retries the handshake with a peer until it succeeds or times out. A peer that may be running gets a longer
 /// timeout.
-async fn contact_peer(links: &Links, node: NodeId, link: Link) {
+async fn contact_peer(links: &LinkPool, node: NodeId, link: Link) {
     let (stale, started) = (links.peer_versions().stale_disk(), Instant::now());
     loop {
-        let result = handshake(&link).await;
+        let result = attempt_handshake(&link).await;
         let is_rejected =
             || links.peer_versions().rejections_by_peers().iter().any(|(peer, _)| *peer == node.0);
         let timeout = if result == HandshakeResult::NoResponse || is_rejected() {
@@ -173,10 +182,10 @@ async fn contact_peer(links: &Links, node: NodeId, link: Link) {
 }
 
 /// Completes a handshake with every reachable peer before this node joins any group.
-pub(crate) async fn contact_peers(links: &Links, router: &ShardRouter) -> Result<(), NodeError> {
-    let handshakes = peers(router)
+pub(crate) async fn contact_peers(links: &LinkPool, router: &ShardRouter) -> Result<(), NodeError> {
+    let handshakes = peer_addresses(router)
         .into_iter()
-        .map(|(node, address)| contact_peer(links, node, links.link(node, &address, StreamKind::Forward)));
+        .map(|(node, address)| contact_peer(links, node, links.link_to(node, &address, StreamKind::Forward)));
     join_all(handshakes).await;
     let Err(reason) = links.peer_versions().start_participating() else { return Ok(()) };
     notify_peers(links, router).await;
@@ -184,9 +193,9 @@ pub(crate) async fn contact_peers(links: &Links, router: &ShardRouter) -> Result
 }
 
 /// Notifies all peers, so that this node is reported in the status of every node.
-async fn notify_peers(links: &Links, router: &ShardRouter) {
-    let notifications = peers(router).into_iter().map(|(node, address)| async move {
-        handshake(&links.link_to_address(node, &address, StreamKind::Forward)).await;
+async fn notify_peers(links: &LinkPool, router: &ShardRouter) {
+    let notifications = peer_addresses(router).into_iter().map(|(node, address)| async move {
+        attempt_handshake(&links.link_to_address(node, &address, StreamKind::Forward)).await;
     });
     join_all(notifications).await;
 }
@@ -196,18 +205,18 @@ async fn notify_peers(links: &Links, router: &ShardRouter) {
 pub(crate) async fn watch_for_stale_disks(
     records: Arc<DiskIdentityRecords>,
     executor: Executor,
-    (links, router): (Links, ShardRouter),
+    (links, router): (LinkPool, ShardRouter),
     stale_reason: watch::Sender<Option<String>>,
 ) {
     let withdrawal = async {
         stale_reason.send_replace(Some(withdraw_when_stale(&links, &router).await));
     };
-    tokio::join!(records.persist(executor), withdrawal);
+    tokio::join!(records.persist_peer_starts(executor), withdrawal);
 }
 
 /// Waits until a peer reports that this node's disk is outdated, then stops all groups and returns the
 /// reason.
-async fn withdraw_when_stale(links: &Links, router: &ShardRouter) -> String {
+async fn withdraw_when_stale(links: &LinkPool, router: &ShardRouter) -> String {
     let mut stale = links.peer_versions().stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
     let Ok(reason) = detected else { return std::future::pending().await };
@@ -225,7 +234,7 @@ mod tests {
     use fen_store::wal::WalOptions;
     use std::path::Path;
 
-    fn records(disk: &MemoryDisk) -> DiskIdentityRecords {
+    fn open_test_records(disk: &MemoryDisk) -> DiskIdentityRecords {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let log =
             LogWriter::open(&Executor::Threads, Arc::new(MemoryDisk::new()), Path::new("log"), &options, 1);
@@ -233,7 +242,7 @@ mod tests {
     }
 
     /// Returns a peer's observation of a start.
-    fn observation_of(records: &DiskIdentityRecords) -> ObservedDisk {
+    fn sample_observation(records: &DiskIdentityRecords) -> ObservedDisk {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
         ObservedDisk {
             start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start },
@@ -244,28 +253,28 @@ mod tests {
     #[test]
     fn stale_copy_is_detected_after_many_restarts() {
         let disk = MemoryDisk::new();
-        let first = records(&disk);
-        let image = disk.image();
-        let second = records(&disk);
-        assert_eq!(second.missing_state(&observation_of(&first)), None);
+        let first = open_test_records(&disk);
+        let image = disk.durable_copy();
+        let second = open_test_records(&disk);
+        assert_eq!(second.missing_state(&sample_observation(&first)), None);
         for start in 2..9 {
-            let copy = records(&image);
+            let copy = open_test_records(&image);
             assert_eq!(copy.start_count, start);
             assert!(
-                copy.missing_state(&observation_of(&second))
+                copy.missing_state(&sample_observation(&second))
                     .unwrap()
                     .contains("a later start of it, number 2"),
                 "start {start}"
             );
             assert_eq!(
-                copy.missing_state(&observation_of(&first)),
+                copy.missing_state(&sample_observation(&first)),
                 None,
                 "a peer that saw no later start cannot detect the copy"
             );
         }
-        let other = records(&MemoryDisk::new());
+        let other = open_test_records(&MemoryDisk::new());
         assert_eq!(
-            other.missing_state(&observation_of(&second)),
+            other.missing_state(&sample_observation(&second)),
             None,
             "a different data directory is not a stale copy"
         );

@@ -1,4 +1,4 @@
-//! Raises the cluster's behaviour version. See [`fen_net::Release`] for the list of versions.
+//! Raises the cluster's behaviour version. See [`fen_net::ReleaseVersions`] for the list of versions.
 //!
 //! **Invariants.** The cluster directory's version is raised only after every node has just confirmed that
 //! its binary supports it. The reconciler then writes the version to each shard's log, and from that entry on
@@ -12,12 +12,12 @@ use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::wire;
-use fen_net::{NodeId, Release};
+use fen_net::{NodeId, ReleaseVersions};
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
 /// Returns an error message if this binary does not support the cluster directory's behaviour version.
-pub(crate) fn is_too_old(release: Release, directory: &Directory) -> Option<String> {
+pub(crate) fn is_too_old(release: ReleaseVersions, directory: &Directory) -> Option<String> {
     (directory.behaviour > release.behaviour).then(|| {
         format!(
             "the cluster is at behaviour version {}, but this release supports at most {}: install \
@@ -29,11 +29,11 @@ pub(crate) fn is_too_old(release: Release, directory: &Directory) -> Option<Stri
 
 impl NodeContext {
     /// Queries every node for its release and supported behaviour version.
-    pub(crate) async fn releases(&self) -> Vec<wire::NodeRelease> {
+    pub(crate) async fn fetch_node_releases(&self) -> Vec<wire::NodeRelease> {
         let directory = self.router.directory();
         let remaining = directory.nodes.iter().filter(|(id, _)| !directory.leaving.contains(id));
         let requests = remaining.map(|(id, entry)| async move {
-            let result = self.router.release_of(NodeId(*id), &entry.peer_address).await;
+            let result = self.router.fetch_node_release(NodeId(*id), &entry.peer_address).await;
             result.unwrap_or_else(|error| wire::NodeRelease {
                 node: *id,
                 fault: error.to_string(),
@@ -44,8 +44,12 @@ impl NodeContext {
     }
 
     /// Activates the given behaviour version, or by default the newest that any node supports.
-    pub(crate) async fn upgrade(&self, to: Option<u16>, deadline: Instant) -> Result<(), ServeError> {
-        let releases = self.releases().await;
+    pub(crate) async fn activate_behaviour_version(
+        &self,
+        to: Option<u16>,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
+        let releases = self.fetch_node_releases().await;
         let newest = releases.iter().map(|node| node.behaviour).max().unwrap_or_default();
         let target = to.map_or(newest, u32::from);
         let outdated = releases.iter().filter(|node| node.behaviour < target).map(|node| {

@@ -49,7 +49,7 @@ use fen_book::{
     Outcome, Reply, TIMESTAMP_MAX, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_ledger::shard::Shard;
-use fen_net::{INITIAL_BEHAVIOUR, Release};
+use fen_net::{INITIAL_BEHAVIOUR, ReleaseVersions};
 use fen_store::wal::LogIndex;
 use sha2::{Digest, Sha256};
 use source::CrossShardFlags;
@@ -60,7 +60,7 @@ use zerocopy::IntoBytes;
 /// The account code of clearing accounts.
 const CLEARING_CODE: Code = Code::new(1);
 const _: () = assert!(
-    Release::CURRENT.behaviour == Behaviour::NEWEST.get(),
+    ReleaseVersions::CURRENT.behaviour == Behaviour::NEWEST.get(),
     "the node and the book must support the same behaviour version"
 );
 const POST_OR_VOID_FLAGS: TransferFlags =
@@ -76,7 +76,7 @@ pub struct ShardLedger {
     slot_ownership: Option<SlotOwnership>,
     id_records: ForwardingRecords,
     lending_quotas: LendingQuotas,
-    /// The newest behaviour version that this binary supports; see [`fen_net::Release`].
+    /// The newest behaviour version that this binary supports; see [`fen_net::ReleaseVersions`].
     behaviour_max: u16,
     pace: ClockSlew,
     /// The caller of the command being applied; empty between log entries.
@@ -105,7 +105,7 @@ impl ShardLedger {
         cross_shard_transfers: CrossShardTable,
         slot_ownership: Option<SlotOwnership>,
     ) -> Self {
-        let (behaviour_max, pace) = (Release::CURRENT.behaviour, ClockSlew::default());
+        let (behaviour_max, pace) = (ReleaseVersions::CURRENT.behaviour, ClockSlew::default());
         let (caller, parsed_caller, grants, proposed_time, settled) = Default::default();
         let mut ledger = Self {
             number,
@@ -173,7 +173,7 @@ impl ShardLedger {
 
     /// Sets the pacing state, which holds the most recently proposed time.
     #[must_use]
-    pub(crate) fn with_pace(self, pace: ClockSlew) -> Self {
+    pub(crate) fn with_clock_slew(self, pace: ClockSlew) -> Self {
         Self { pace, ..self }
     }
 
@@ -182,7 +182,7 @@ impl ShardLedger {
         let book = self.shard.book();
         // Split commands also advance time, but only the next command notifies the payee's shard of what
         // expired then.
-        if self.cross_shard_transfers.expired(book).next().is_some() {
+        if self.cross_shard_transfers.expired_reservations(book).next().is_some() {
             return Some(0);
         }
         let (clock, next) = (book.clock().get(), book.next_expiry()?.get());
@@ -231,7 +231,7 @@ impl ShardLedger {
     }
 
     /// Returns all accounts that this shard reports.
-    pub(crate) fn accounts(&self) -> impl Iterator<Item = Account> {
+    pub(crate) fn served_accounts(&self) -> impl Iterator<Item = Account> {
         let book = self.shard.book();
         let all = fen_ledger::reports::accounts(book);
         all.filter(move |account| book.accounts().serves(account.id))
@@ -257,7 +257,7 @@ impl ShardLedger {
     }
 
     /// Returns a digest of the entire state. Replicas that have applied the same log have the same digest.
-    pub fn digest(&self) -> [u8; 32] {
+    pub fn state_digest(&self) -> [u8; 32] {
         let mut hasher = Sha256::new();
         hasher.update(self.shard.digest());
         for transfer in self.cross_shard_transfers.iter() {
@@ -265,10 +265,10 @@ impl ShardLedger {
         }
         hasher.update(self.customer_records.encode());
         if let Some(slot_ownership) = &self.slot_ownership {
-            hasher.update(slot_ownership.bytes());
+            hasher.update(slot_ownership.to_json_bytes());
         }
-        hasher.update(self.id_records.bytes());
-        hasher.update(self.lending_quotas.bytes());
+        hasher.update(self.id_records.to_bytes());
+        hasher.update(self.lending_quotas.to_json_bytes());
         if self.behaviour() > INITIAL_BEHAVIOUR {
             hasher.update(self.behaviour().to_le_bytes());
             // Time advances even when nothing changes, so a digest that includes it cannot be compared with
@@ -329,7 +329,7 @@ impl ShardLedger {
 
     /// Applies a command that this shard serves and that its caller may submit.
     fn apply_admitted(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
-        let counts = self.usage_of(number, body);
+        let counts = self.command_usage(number, body);
         let response = match number {
             steps::kind::RESERVE_ON_SOURCE => self.apply_outgoing(
                 proposed_time_ns,
@@ -494,7 +494,7 @@ impl ShardLedger {
 
     /// Returns this step id or, if it is taken, the first free id derived from it.
     fn free_id(&self, mut id: TransferId, step: Step) -> io::Result<TransferId> {
-        while self.find(id)?.is_some() {
+        while self.find_transfer_record(id)?.is_some() {
             id = step_id(id, step);
         }
         Ok(id)
@@ -506,7 +506,7 @@ impl ShardLedger {
         if has_sentinel { NO_TRANSFER } else { step_id(hidden, Step::Settle) }
     }
 
-    fn find(&self, id: TransferId) -> io::Result<Option<Transfer>> {
+    fn find_transfer_record(&self, id: TransferId) -> io::Result<Option<Transfer>> {
         self.shard.find_record(id).map_err(io::Error::other)
     }
 

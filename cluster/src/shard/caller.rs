@@ -186,7 +186,7 @@ impl Caller {
 
     /// Returns the cluster itself as a caller, for follow-up work that the original caller needs no
     /// permission for.
-    pub(crate) fn cluster() -> Self {
+    pub(crate) fn cluster_internal() -> Self {
         Self { is_approved: true, ..Self::new(None, "", None) }
     }
 
@@ -238,18 +238,18 @@ impl Caller {
     }
 
     /// Runs a future on behalf of this caller.
-    pub(crate) async fn scope<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
+    pub(crate) async fn run_in_scope<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
         CALLER.scope(self, work).await
     }
 
     /// Returns the details collected about the call so far.
-    pub(crate) fn details(&self) -> MutexGuard<'_, AuditDetails> {
+    pub(crate) fn lock_audit_details(&self) -> MutexGuard<'_, AuditDetails> {
         self.details.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records the call's operation and subject.
     pub(crate) fn record_operation(&self, operation: Operation, subject: impl FnOnce() -> String) {
-        let mut details = self.details();
+        let mut details = self.lock_audit_details();
         if details.operation.is_none() {
             details.operation = Some(operation);
             let subject = subject();
@@ -261,12 +261,12 @@ impl Caller {
 
     /// Returns whether the subject of a query has been recorded.
     pub(crate) fn has_subject(&self) -> bool {
-        !self.details().subject.is_empty()
+        !self.lock_audit_details().subject.is_empty()
     }
 
     /// Records the subject of a query, unless one is already recorded.
     pub(crate) fn record_subject(&self, subject: impl FnOnce() -> String) {
-        let mut details = self.details();
+        let mut details = self.lock_audit_details();
         if details.subject.is_empty() {
             details.subject = subject();
         }
@@ -274,11 +274,11 @@ impl Caller {
 
     /// Sets the subject of the call.
     pub(crate) fn set_subject(&self, subject: String) {
-        self.details().subject = subject;
+        self.lock_audit_details().subject = subject;
     }
 
     /// Records why the call was rejected, or would be.
     pub(crate) fn record_rejection(&self, rejection_reason: String) {
-        self.details().rejection_reason = rejection_reason;
+        self.lock_audit_details().rejection_reason = rejection_reason;
     }
 }

@@ -33,7 +33,7 @@ pub(crate) const VERSION_CONFLICT_RESPONSE: &[u8] = &[1];
 const RECENT_COMMANDS_MAX: usize = 1_024;
 
 /// Returns a customer's slot. Customer 0 does not exist, but can be named as a payer.
-pub(crate) fn slot_of(customer: u64) -> Slot {
+pub(crate) fn slot_of_customer(customer: u64) -> Slot {
     match home(AccountId::new(customer.max(1).into())) {
         Home::Slot(slot) => slot,
         Home::Everywhere | Home::Inherited => unreachable!("an id from 1 to 2^64 - 1 names a customer"),
@@ -46,7 +46,7 @@ pub(crate) fn all_slots() -> &'static [Slot] {
         let (mut slots, mut customer) = (BTreeSet::new(), 0);
         while slots.len() < usize::from(SLOTS) {
             customer += 1;
-            slots.insert(slot_of(customer));
+            slots.insert(slot_of_customer(customer));
         }
         slots.into_iter().collect()
     });
@@ -62,12 +62,12 @@ pub(crate) struct CustomerRecordId {
 }
 
 impl CustomerRecordId {
-    pub(crate) fn details(customer: u64) -> Self {
+    pub(crate) fn for_customer_details(customer: u64) -> Self {
         Self { customer, payment: None }
     }
 
     pub(crate) fn slot(self) -> Slot {
-        slot_of(self.customer)
+        slot_of_customer(self.customer)
     }
 }
 
@@ -152,12 +152,12 @@ impl CustomerRecords {
     }
 
     /// Returns a record that has not been erased.
-    pub(crate) fn live(&self, id: CustomerRecordId) -> Option<&StoredRecord> {
+    pub(crate) fn live_record(&self, id: CustomerRecordId) -> Option<&StoredRecord> {
         self.get(id).filter(|record| !record.is_erased())
     }
 
     /// Returns a record's version, or 0 if it never existed.
-    pub(crate) fn version(&self, id: CustomerRecordId) -> u64 {
+    pub(crate) fn record_version(&self, id: CustomerRecordId) -> u64 {
         self.get(id).map_or(0, |record| record.version)
     }
 
@@ -167,26 +167,31 @@ impl CustomerRecords {
     }
 
     /// Returns the records and tombstones of a slot.
-    pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
+    pub(crate) fn records_in_slot(
+        &self,
+        slot: Slot,
+    ) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
         self.0.slots.get(&slot).into_iter().flat_map(|records| &**records).map(|(id, record)| (*id, record))
     }
 
     /// Returns a customer's details and payment texts, including tombstones.
-    pub(crate) fn of_customer(
+    pub(crate) fn records_of_customer(
         &self,
         customer: u64,
     ) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
-        let range =
-            CustomerRecordId::details(customer)..=CustomerRecordId { customer, payment: Some(u64::MAX) };
-        let records = self.0.slots.get(&slot_of(customer)).into_iter();
+        let range = CustomerRecordId::for_customer_details(customer)..=CustomerRecordId {
+            customer,
+            payment: Some(u64::MAX),
+        };
+        let records = self.0.slots.get(&slot_of_customer(customer)).into_iter();
         records.flat_map(move |records| records.range(range.clone())).map(|(id, record)| (*id, record))
     }
 
     /// Returns the latest live text of a payment.
-    pub(crate) fn text_of(&self, payment: u64) -> Option<CustomerRecordId> {
-        let payers = self.0.payers.get(&slot_of(payment))?.range((payment, 0)..=(payment, u64::MAX));
+    pub(crate) fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
+        let payers = self.0.payers.get(&slot_of_customer(payment))?.range((payment, 0)..=(payment, u64::MAX));
         let texts = payers.map(|(_, payer)| CustomerRecordId { customer: *payer, payment: Some(payment) });
-        texts.filter(|id| self.live(*id).is_some()).max_by_key(|id| self.version(*id))
+        texts.filter(|id| self.live_record(*id).is_some()).max_by_key(|id| self.record_version(*id))
     }
 
     /// Returns the slots in which these records may differ from an earlier or later clone.
@@ -202,8 +207,8 @@ impl CustomerRecords {
 
     /// Returns the records of a slot that another clone lacks, has in addition or has in another version.
     pub(crate) fn changed_records(&self, other: &Self, slot: Slot) -> Vec<CustomerRecordId> {
-        let (mut changed, mut others) = (Vec::new(), other.in_slot(slot).peekable());
-        for (id, record) in self.in_slot(slot) {
+        let (mut changed, mut others) = (Vec::new(), other.records_in_slot(slot).peekable());
+        for (id, record) in self.records_in_slot(slot) {
             while let Some((removed, _)) = others.next_if(|(other_id, _)| *other_id < id) {
                 changed.push(removed);
             }
@@ -222,7 +227,8 @@ impl CustomerRecords {
             return true;
         }
         let is_current = |write: &RecordWrite| {
-            self.version(write.id) == write.expected_version && write.record.version > write.expected_version
+            self.record_version(write.id) == write.expected_version
+                && write.record.version > write.expected_version
         };
         if !command.writes.iter().all(is_current) {
             return false;
@@ -243,7 +249,8 @@ impl CustomerRecords {
     }
 
     fn erase_texts(&mut self, customer: u64, version: u64) {
-        let texts = self.of_customer(customer).filter(|(id, text)| id.payment.is_some() && !text.is_erased());
+        let texts =
+            self.records_of_customer(customer).filter(|(id, text)| id.payment.is_some() && !text.is_erased());
         let versions: Vec<_> = texts.map(|(id, text)| (id, text.version.saturating_add(1))).collect();
         for (id, next_version) in versions {
             self.insert(id, StoredRecord::tombstone(version.max(next_version)));
@@ -253,7 +260,8 @@ impl CustomerRecords {
     fn insert(&mut self, id: CustomerRecordId, record: StoredRecord) {
         let state = Arc::make_mut(&mut self.0);
         if let Some(payment) = id.payment {
-            Arc::make_mut(state.payers.entry(slot_of(payment)).or_default()).insert((payment, id.customer));
+            Arc::make_mut(state.payers.entry(slot_of_customer(payment)).or_default())
+                .insert((payment, id.customer));
         }
         Arc::make_mut(state.slots.entry(id.slot()).or_default()).insert_cow(id, record);
     }
@@ -266,7 +274,7 @@ impl CustomerRecords {
         let state = Arc::make_mut(&mut self.0);
         state.slots.retain(|slot, _| is_served(*slot));
         for payers in state.payers.values_mut() {
-            Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of(*payer)));
+            Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of_customer(*payer)));
         }
     }
 }

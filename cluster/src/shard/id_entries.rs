@@ -121,7 +121,7 @@ impl<C: SingleByteEncoding> IdEntry<C> {
         IdEntry { object: self.object, generation: self.generation, code }
     }
 
-    pub(crate) fn put(&self, bytes: &mut Vec<u8>) {
+    pub(crate) fn encode_into(&self, bytes: &mut Vec<u8>) {
         bytes.put_u128_le(self.object.id);
         bytes.put_u64_le(self.object.owner.0);
         bytes.put_u64_le(self.generation);
@@ -143,7 +143,7 @@ impl<C: SingleByteEncoding> IdEntry<C> {
 pub(crate) fn encode<C: SingleByteEncoding>(entries: &[IdEntry<C>]) -> Bytes {
     let mut bytes = Vec::with_capacity(entries.len() * ENTRY_BYTES);
     for entry in entries {
-        entry.put(&mut bytes);
+        entry.encode_into(&mut bytes);
     }
     Bytes::from(bytes)
 }

@@ -27,7 +27,7 @@ const HEADER_BYTES: usize = 11;
 const RECORDS_PER_PAGE: usize = (PAGE_BYTES - HEADER_BYTES) / ENTRY_BYTES;
 
 /// Returns the page of the record with this generation.
-fn page_of(generation: u64) -> u32 {
+fn page_of_generation(generation: u64) -> u32 {
     u32::try_from(1 + generation / RECORDS_PER_PAGE as u64).unwrap_or(u32::MAX)
 }
 
@@ -64,7 +64,7 @@ impl ForwardingRecords {
         self.stage
     }
 
-    pub(crate) fn advance_to(&mut self, stage: BackfillStage) {
+    pub(crate) fn advance_backfill_stage(&mut self, stage: BackfillStage) {
         self.stage = self.stage.max(stage);
     }
 
@@ -98,19 +98,19 @@ impl ForwardingRecords {
     fn insert(&mut self, OwnedId { kind, id, owner }: OwnedId, generation: u64) {
         self.remove(kind, id);
         self.records.insert((kind, id), (owner, generation));
-        self.pages.entry(page_of(generation)).or_default().push((kind, id.to_le_bytes()));
-        self.dirty.insert(page_of(generation));
+        self.pages.entry(page_of_generation(generation)).or_default().push((kind, id.to_le_bytes()));
+        self.dirty.insert(page_of_generation(generation));
     }
 
     fn remove(&mut self, kind: IdKind, id: u128) {
         let Some((_, generation)) = self.records.remove(&(kind, id)) else { return };
-        let page = page_of(generation);
+        let page = page_of_generation(generation);
         self.pages.entry(page).or_default().retain(|key| *key != (kind, id.to_le_bytes()));
         self.dirty.insert(page);
     }
 
     /// Drops the records whose home slot is not one of these.
-    pub(crate) fn retain(&mut self, served: &Slots) {
+    pub(crate) fn retain_served_slots(&mut self, served: &Slots) {
         self.records.retain(|(_, id), _| served.has(home_slot(*id)));
         for (page, keys) in &mut self.pages {
             keys.retain(|(_, id)| served.has(home_slot(u128::from_le_bytes(*id))));
@@ -120,10 +120,10 @@ impl ForwardingRecords {
     }
 
     /// Encodes all records, in order.
-    pub(crate) fn bytes(&self) -> Vec<u8> {
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.records.len() * ENTRY_BYTES);
         for (&(kind, id), &(owner, generation)) in &self.records {
-            IdEntry { object: OwnedId { kind, id, owner }, generation, code: () }.put(&mut bytes);
+            IdEntry { object: OwnedId { kind, id, owner }, generation, code: () }.encode_into(&mut bytes);
         }
         bytes
     }
@@ -144,7 +144,7 @@ impl ForwardingRecords {
             }
             let mut records = Vec::with_capacity(keys.len() * ENTRY_BYTES);
             for record in keys.iter().filter_map(|(kind, id)| self.get(*kind, u128::from_le_bytes(*id))) {
-                record.put(&mut records);
+                record.encode_into(&mut records);
             }
             changes.written.push((id(*page), encode_page(0, BackfillStage::Pending, &records)));
         }
@@ -161,7 +161,7 @@ impl ForwardingRecords {
         let (count, rest) = rest.split_first_chunk::<2>()?;
         let (stage, rest) = rest.split_first()?;
         self.generation = self.generation.max(u64::from_le_bytes(*generation));
-        self.advance_to(BackfillStage::from_number(*stage)?);
+        self.advance_backfill_stage(BackfillStage::from_number(*stage)?);
         let records = rest.get(..usize::from(u16::from_le_bytes(*count)) * ENTRY_BYTES)?;
         for IdEntry { object, generation, .. } in id_entries::decode::<()>(records)? {
             self.insert(object, generation);
@@ -175,7 +175,10 @@ mod tests {
     use super::*;
 
     /// Writes a checkpoint, checks that it restores the records, and returns the number of pages written.
-    fn checkpoint(records: &mut ForwardingRecords, disk: &mut BTreeMap<u32, Vec<u8>>) -> usize {
+    fn write_and_verify_checkpoint(
+        records: &mut ForwardingRecords,
+        disk: &mut BTreeMap<u32, Vec<u8>>,
+    ) -> usize {
         let changes = records.take_changes();
         let written = changes.written.len();
         disk.retain(|page, _| changes.kept.contains(page));
@@ -184,7 +187,7 @@ mod tests {
         for page in disk.values() {
             assert_eq!(restored.restore(page), Ok(()));
         }
-        assert_eq!((restored.generation, restored.bytes()), (records.generation, records.bytes()));
+        assert_eq!((restored.generation, restored.to_bytes()), (records.generation, records.to_bytes()));
         written
     }
 
@@ -196,17 +199,17 @@ mod tests {
             code,
         };
         let (mut records, mut disk) = (ForwardingRecords::default(), BTreeMap::new());
-        assert_eq!(checkpoint(&mut records, &mut disk), 0);
+        assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 0);
         for id in 1..=6_000 {
             records.apply(&change(id, 0, ForwardingRecordChange::Claim));
         }
-        assert_eq!(checkpoint(&mut records, &mut disk), 1 + 4);
-        assert_eq!(checkpoint(&mut records, &mut disk), 1);
+        assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1 + 4);
+        assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1);
         records.apply(&change(5, 5, ForwardingRecordChange::Release));
-        assert_eq!(checkpoint(&mut records, &mut disk), 1 + 1);
+        assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1 + 1);
         records.apply(&change(2_000, 0, ForwardingRecordChange::Register));
-        assert_eq!(checkpoint(&mut records, &mut disk), 1 + 2);
-        records.retain(&Slots::NONE);
-        assert_eq!((checkpoint(&mut records, &mut disk), disk.len()), (1, 1));
+        assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1 + 2);
+        records.retain_served_slots(&Slots::NONE);
+        assert_eq!((write_and_verify_checkpoint(&mut records, &mut disk), disk.len()), (1, 1));
     }
 }

@@ -85,7 +85,7 @@ pub(crate) struct LendingQuotas(BTreeMap<ProductId, LendingQuota>);
 
 impl LendingQuotas {
     /// Encodes the quotas in JSON. The result is empty if there are none.
-    pub(crate) fn bytes(&self) -> Vec<u8> {
+    pub(crate) fn to_json_bytes(&self) -> Vec<u8> {
         if self.0.is_empty() {
             Vec::new()
         } else {
@@ -114,7 +114,7 @@ impl LendingQuotas {
     }
 
     /// Returns whether a command can be applied under the current quota.
-    pub(crate) fn covers(&self, demand: &QuotaDemand, usage: ProductUsage) -> bool {
+    pub(crate) fn covers_demand(&self, demand: &QuotaDemand, usage: ProductUsage) -> bool {
         self.0.get(&demand.product).filter(|quota| quota.limits == demand.limits).is_some_and(|quota| {
             let fits = |index: usize| {
                 quota.limits[index].is_none()

@@ -32,7 +32,7 @@ use crate::shard::lending_quotas;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::slot_ownership::{self, OwnershipPages};
-use crate::shard::snapshot::{CheckpointRequest, CheckpointStage, ClearingSlots, Snapshot, install};
+use crate::shard::snapshot::{CheckpointRequest, CheckpointStage, ClearingSlots, ShardSnapshot, install};
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
 use checkpoint_writer::{CheckpointStep, CheckpointWriter};
@@ -41,14 +41,14 @@ use fen_ledger::LedgerError;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::{
-    Checkpoint, EntryBatch, Executor, IsDeferrable, LogPosition, MachineResponse, Recipient, SnapshotMark,
-    StateMachine, StateSnapshot,
+    CheckpointProgress, EntryBatch, Executor, IsDeferrable, LogPosition, MachineResponse, ResponseRecipient,
+    SnapshotMark, StateMachine, StateSnapshot,
 };
 use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use fen_store::wal::SegmentNumber;
-use sealer::Sealer;
+use sealer::ChunkSealer;
 use std::any::Any;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -86,7 +86,7 @@ pub struct ShardMachine {
     shard_folder: ShardDir,
     books: ShardLedger,
     board: Arc<CrossShardOutcomeBoard>,
-    sealer: Sealer,
+    sealer: ChunkSealer,
     checkpoint_writer: CheckpointWriter,
     /// The disk space handle that its workers wait on. Closed when the state machine is dropped.
     disk_space: DiskSpace,
@@ -131,8 +131,8 @@ impl ShardMachine {
         shard_folder: ShardDir,
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
-        let journal = Arc::new(shard_folder.journal()?);
-        Self::open_on(number, behaviour_max, executor, (shard_folder, journal), disk_space)
+        let journal = Arc::new(shard_folder.open_journal()?);
+        Self::open_with_journal(number, behaviour_max, executor, (shard_folder, journal), disk_space)
             .inspect(Self::release_unserved_memory)
     }
 
@@ -143,7 +143,7 @@ impl ShardMachine {
         }
     }
 
-    fn open_on(
+    fn open_with_journal(
         number: u32,
         behaviour_max: u16,
         executor: Executor,
@@ -157,17 +157,17 @@ impl ShardMachine {
         let (latest_log_time, followed, copied_at) = followed::read_times(&current_checkpoint)?;
         let settled =
             CheckpointHeader::read_from_prefix(store.header()).map_or(0, |(header, _)| header.book.chunk);
-        let disk_space = disk_space.independent_handle();
+        let disk_space = disk_space.clone_with_own_close_flag();
         if !executor.may_block_on_workers() {
             disk_space.close();
         }
-        let (sealer, sealed) = Sealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
+        let (sealer, sealed) = ChunkSealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
         let checkpoint_writer =
             CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
         let (board, next_expiry, aligned) = Default::default();
         let mut clearing = ClearingSlots::default();
         clearing.update(&books);
-        let cut = Arc::new(clearing.cut(&books));
+        let cut = Arc::new(clearing.build_snapshot_cut(&books));
         let machine = Self {
             executor,
             number,
@@ -203,7 +203,7 @@ impl ShardMachine {
 
     /// Sets an observer.
     #[must_use]
-    pub fn with_witness(mut self, witness: Option<Arc<dyn ApplyObserver>>) -> Self {
+    pub fn with_apply_observer(mut self, witness: Option<Arc<dyn ApplyObserver>>) -> Self {
         let copied = self.books.slot_ownership().filter(|slot_ownership| slot_ownership.shard != self.number);
         // An early copy has no log position and will be replaced by another one.
         if let (Some(witness), Some(slot_ownership), Some(_)) = (&witness, copied, self.meta.position) {
@@ -243,7 +243,7 @@ impl ShardMachine {
     }
 
     /// Returns the board on which pending cross-shard steps and their outcomes are published.
-    pub fn shared_outcome_board(&self) -> Arc<CrossShardOutcomeBoard> {
+    pub fn shared_cross_shard_outcomes(&self) -> Arc<CrossShardOutcomeBoard> {
         self.board.clone()
     }
 
@@ -268,7 +268,7 @@ impl ShardMachine {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.next_expiry.store(next.unwrap_or(u64::MAX), Ordering::Relaxed);
-        self.board.publish(self.books.cross_shard_transfers());
+        self.board.publish_table_state(self.books.cross_shard_transfers());
     }
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
@@ -291,23 +291,23 @@ impl ShardMachine {
         &mut self,
         (entry, timestamp): (u64, u64),
         commands: &[PackedCommand],
-        recipient: Recipient,
+        recipient: ResponseRecipient,
         command_index: &mut u32,
     ) -> io::Result<BytesMut> {
         let mut packed = BytesMut::new();
         for (number, command) in (0..).zip(commands) {
             *command_index = number;
             #[cfg(feature = "planted")]
-            if recipient != Recipient::Client && injected_bug_skips(command, self.shard()) {
+            if recipient != ResponseRecipient::Client && injected_bug_skips(command, self.shard()) {
                 continue;
             }
-            let failures = self.failures.skips_for(entry, number);
+            let failures = self.failures.skip_list_entries_for(entry, number);
             for item in failures.iter().filter_map(quarantined_item) {
                 self.books.shard_mut().quarantine_day_end_task(item);
             }
             let is_skipped = failures.iter().any(|failures| failures.set_aside.is_none());
             let response = if is_skipped { Bytes::new() } else { self.apply_command(timestamp, command)? };
-            if recipient == Recipient::Client {
+            if recipient == ResponseRecipient::Client {
                 entry_batch::add_response(&mut packed, &response);
             }
         }
@@ -315,7 +315,7 @@ impl ShardMachine {
     }
 
     /// Handles a command that failed an assertion.
-    fn fail(
+    fn handle_failed_command(
         &mut self,
         entry: u64,
         commands: &[PackedCommand],
@@ -374,7 +374,7 @@ impl ShardMachine {
     /// Returns the ledger's cross-shard balances.
     pub(crate) fn cross_shard_cut(&mut self) -> PictureCut {
         self.clearing.update(&self.books);
-        self.clearing.cut(&self.books)
+        self.clearing.build_snapshot_cut(&self.books)
     }
 
     /// Requests a checkpoint for a backup that covers the log up to `from`: the current one if it does,
@@ -385,7 +385,7 @@ impl ShardMachine {
             backup_request.on_checkpoint_started(self.meta.position);
         }
         if backup_request.matches_position(self.meta.position) {
-            backup_request.finish(self.snapshot()?, self.cuts[0].clone());
+            backup_request.finish(self.current_snapshot()?, self.cuts[0].clone());
         } else {
             self.backup_request = Some(backup_request);
         }
@@ -393,16 +393,16 @@ impl ShardMachine {
     }
 
     /// Returns the current checkpoint together with the segments that it depends on.
-    fn snapshot(&self) -> io::Result<Snapshot> {
+    fn current_snapshot(&self) -> io::Result<ShardSnapshot> {
         let journal = self.books.shard().journal().clone();
         let header = CheckpointHeader::read_from_prefix(self.current_checkpoint.header());
         let (header, _meta) = header.map_err(|_| io::Error::other("the checkpoint header is truncated"))?;
         let disk = self.shard_folder.disk().clone();
-        Ok(Snapshot::new(self.current_checkpoint.clone(), journal, header.book.chunk, disk))
+        Ok(ShardSnapshot::new(self.current_checkpoint.clone(), journal, header.book.chunk, disk))
     }
 
     fn state_snapshot_of_checkpoint(&self) -> io::Result<StateSnapshot> {
-        Ok(StateSnapshot { meta: self.meta.clone(), content: Arc::new(self.snapshot()?) })
+        Ok(StateSnapshot { meta: self.meta.clone(), content: Arc::new(self.current_snapshot()?) })
     }
 }
 
@@ -442,7 +442,7 @@ pub(crate) fn restore_ledger(
     let restored = Shard::restore_with_other_tables(store, journal.clone(), &mut restore_page);
     let shard = restored.map_err(|error| {
         if matches!(error, LedgerError::Damaged(_)) {
-            CorruptionError::error(error)
+            CorruptionError::new_io_error(error)
         } else {
             io::Error::other(error)
         }
@@ -459,7 +459,7 @@ pub(crate) fn restore_ledger(
         .with_lending_quotas(
             quotas.decode("the lending quotas").map_err(io::Error::other)?.unwrap_or_default(),
         )
-        .with_pace(pace)
+        .with_clock_slew(pace)
         .with_grants(grants.unwrap_or_default()))
 }
 
@@ -491,7 +491,7 @@ pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
 fn injected_bug_skips(command: &PackedCommand, shard: &Shard) -> bool {
     use crate::shard::kind;
     use fen_book::{AccountFlags, Transfer, TransferFlags};
-    use fen_raft::mutations::{Bug, is_injected};
+    use fen_raft::mutations::{InjectableBug, is_injected};
     let Ok(transfer) = Transfer::read_from_bytes(&command.body) else { return false };
     let payer = shard.book().account(transfer.debit_account_id);
     let has_insufficient_funds = payer.is_some_and(|payer| {
@@ -501,7 +501,7 @@ fn injected_bug_skips(command: &PackedCommand, shard: &Shard) -> bool {
             && debits > payer.credits_posted.get()
     });
     let is_payment = command.kind == kind::CREATE_TRANSFERS && transfer.flags == TransferFlags::NONE;
-    is_injected(Bug::ForgottenRejection) && is_payment && has_insufficient_funds
+    is_injected(InjectableBug::ForgottenRejection) && is_payment && has_insufficient_funds
 }
 
 impl StateMachine for ShardMachine {
@@ -513,7 +513,7 @@ impl StateMachine for ShardMachine {
         &mut self,
         position: LogPosition,
         entry_batch: &EntryBatch,
-        recipient: Recipient,
+        recipient: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
         if let Some(witness) = &self.witness {
             witness.on_apply(self.number, position, entry_batch);
@@ -530,7 +530,7 @@ impl StateMachine for ShardMachine {
         if let Some(response) = self.skip_response(&entry_batch.body) {
             return Ok(response);
         }
-        let commands = entry_batch::unpack(entry_batch.body.clone()).map_err(io::Error::other)?;
+        let commands = entry_batch::unpack_entry_batch(entry_batch.body.clone()).map_err(io::Error::other)?;
         let mut command_index = 0;
         let applied = catch_unwind(AssertUnwindSafe(|| {
             self.apply_commands(
@@ -549,10 +549,12 @@ impl StateMachine for ShardMachine {
         }
         let packed = match applied {
             Ok(applied) => applied?,
-            Err(panic) => return Err(self.fail(position.index, &commands, command_index, &*panic)),
+            Err(panic) => {
+                return Err(self.handle_failed_command(position.index, &commands, command_index, &*panic));
+            }
         };
         self.publish_expiry_and_transfers();
-        self.board.deliver(self.books.take_settled());
+        self.board.deliver_results(self.books.take_settled());
         Ok(MachineResponse(packed.freeze()))
     }
 
@@ -562,8 +564,10 @@ impl StateMachine for ShardMachine {
 
     fn deferrable_entries(&self) -> IsDeferrable {
         |entry| {
-            let commands = entry_batch::unpack(entry.body.clone()).unwrap_or_default();
-            steps::are_intermediate(commands.iter().map(|command| (command.kind, &command.body[..])))
+            let commands = entry_batch::unpack_entry_batch(entry.body.clone()).unwrap_or_default();
+            steps::are_all_pre_decision_steps(
+                commands.iter().map(|command| (command.kind, &command.body[..])),
+            )
         }
     }
 
@@ -571,24 +575,28 @@ impl StateMachine for ShardMachine {
         !self.is_poisoned
     }
 
-    fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<Checkpoint> {
+    fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress> {
         let (frozen, pages) = self.books.shard_mut().freeze(SegmentNumber::FIRST);
         let paged = |table, pages: Vec<Vec<u8>>| {
             (0..).zip(pages).map(move |(page, bytes)| (PageId { table, page }, bytes))
         };
         let mut extra_pages: Vec<_> =
-            paged(table::CROSS_SHARD_TABLE_ID, self.books.cross_shard_transfers().pages()).collect();
-        let slot_ownership =
-            self.books.slot_ownership().map(slot_ownership::SlotOwnership::pages).unwrap_or_default();
+            paged(table::CROSS_SHARD_TABLE_ID, self.books.cross_shard_transfers().to_checkpoint_pages())
+                .collect();
+        let slot_ownership = self
+            .books
+            .slot_ownership()
+            .map(slot_ownership::SlotOwnership::to_checkpoint_pages)
+            .unwrap_or_default();
         extra_pages.extend(paged(slot_ownership::SLOT_OWNERSHIP_TABLE_ID, slot_ownership));
         if !self.books.grants().is_empty() {
             let grants = serde_json::to_vec(self.books.grants()).map_err(io::Error::other)?;
-            extra_pages.extend(paged(GRANTS_TABLE, slot_ownership::to_pages(&grants)));
+            extra_pages.extend(paged(GRANTS_TABLE, slot_ownership::split_into_pages(&grants)));
         }
         let initiators = self.books.cross_shard_transfers().initiators().all();
         if !initiators.is_empty() {
             let initiators = serde_json::to_vec(initiators).map_err(io::Error::other)?;
-            extra_pages.extend(paged(INITIATORS_TABLE, slot_ownership::to_pages(&initiators)));
+            extra_pages.extend(paged(INITIATORS_TABLE, slot_ownership::split_into_pages(&initiators)));
         }
         if self.books.behaviour() > INITIAL_BEHAVIOUR {
             let mut page = vec![0; PAGE_BYTES];
@@ -598,7 +606,7 @@ impl StateMachine for ShardMachine {
             followed::set_copied_at(&mut page, self.copied_at);
             extra_pages.push((TIME_PAGE, page));
         }
-        let quotas = slot_ownership::to_pages(&self.books.lending_quotas().bytes());
+        let quotas = slot_ownership::split_into_pages(&self.books.lending_quotas().to_json_bytes());
         extra_pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
         self.cuts[1] = Arc::new(self.cross_shard_cut());
         let mut header = frozen.as_bytes().to_vec();
@@ -608,19 +616,19 @@ impl StateMachine for ShardMachine {
         }
         let customers = self.books.customer_view().records;
         let beside = (extra_pages, self.books.id_records_mut().take_changes(), customers);
-        self.checkpoint_writer.begin((&frozen, pages), header, beside, meta)?;
-        Ok(Checkpoint::InProgress)
+        self.checkpoint_writer.begin_checkpoint((&frozen, pages), header, beside, meta)?;
+        Ok(CheckpointProgress::InProgress)
     }
 
-    fn step_checkpoint(&mut self) -> io::Result<Checkpoint> {
+    fn step_checkpoint(&mut self) -> io::Result<CheckpointProgress> {
         if self.is_poisoned {
             return Err(io::Error::other("a failed command has left the ledger partly changed"));
         }
         // A checkpoint waits for chunks to be sealed, so a sealing error would otherwise go unnoticed.
         self.release_sealed_chunks()?;
-        Ok(match self.checkpoint_writer.step(self.books.shard_mut())? {
-            CheckpointStep::More => Checkpoint::InProgress,
-            CheckpointStep::Waiting => Checkpoint::Waiting,
+        Ok(match self.checkpoint_writer.advance_checkpoint(self.books.shard_mut())? {
+            CheckpointStep::More => CheckpointProgress::InProgress,
+            CheckpointStep::Waiting => CheckpointProgress::Waiting,
             CheckpointStep::Durable(durable) => {
                 self.sealer.set_checkpoint_chunk(durable.chunk);
                 (self.meta, self.current_checkpoint) = (durable.meta, durable.generation);
@@ -629,9 +637,9 @@ impl StateMachine for ShardMachine {
                     .backup_request
                     .take_if(|backup_request| backup_request.matches_position(self.meta.position))
                 {
-                    backup_request.finish(self.snapshot()?, self.cuts[0].clone());
+                    backup_request.finish(self.current_snapshot()?, self.cuts[0].clone());
                 }
-                Checkpoint::Complete(self.state_snapshot_of_checkpoint()?)
+                CheckpointProgress::Complete(self.state_snapshot_of_checkpoint()?)
             }
         })
     }
@@ -656,10 +664,15 @@ impl StateMachine for ShardMachine {
         let (witness, repairer, failures) =
             (self.witness.take(), self.repairer.take(), self.failures.clone());
         let books = (next, journal);
+        let opened = Self::open_with_journal(
+            self.number,
+            self.behaviour_max,
+            self.executor.clone(),
+            books,
+            &self.disk_space,
+        )?;
         let opened =
-            Self::open_on(self.number, self.behaviour_max, self.executor.clone(), books, &self.disk_space)?;
-        let opened =
-            opened.with_witness(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
+            opened.with_apply_observer(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
         (self.next_expiry, self.board) = (expiry, board);
         self.release_unserved_memory();

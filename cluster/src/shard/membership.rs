@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     /// Applies steps as a group would until none is left. Returns the voters after each change.
-    fn converge(current: wire::GroupStatus, desired: &[u64]) -> Vec<Vec<u64>> {
+    fn apply_steps_until_stable(current: wire::GroupStatus, desired: &[u64]) -> Vec<Vec<u64>> {
         converge_with_learners(current, desired, &[])
     }
 
@@ -214,11 +214,17 @@ mod tests {
             voters: voters.to_vec(),
             ..wire::GroupStatus::default()
         };
-        assert_eq!(converge(group(1, &[1]), &[1, 2, 3]), [vec![1, 2, 3]]);
-        assert_eq!(converge(group(2, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
-        assert_eq!(converge(group(1, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
-        assert_eq!(converge(group(1, &[1]), &[2]), [vec![1, 2], vec![2]]);
-        assert_eq!(converge(group(1, &[1, 2, 3]), &[3, 2, 1]), Vec::<Vec<u64>>::new());
+        assert_eq!(apply_steps_until_stable(group(1, &[1]), &[1, 2, 3]), [vec![1, 2, 3]]);
+        assert_eq!(
+            apply_steps_until_stable(group(2, &[1, 2, 3]), &[2, 3, 4]),
+            [vec![1, 2, 3, 4], vec![2, 3, 4]]
+        );
+        assert_eq!(
+            apply_steps_until_stable(group(1, &[1, 2, 3]), &[2, 3, 4]),
+            [vec![1, 2, 3, 4], vec![2, 3, 4]]
+        );
+        assert_eq!(apply_steps_until_stable(group(1, &[1]), &[2]), [vec![1, 2], vec![2]]);
+        assert_eq!(apply_steps_until_stable(group(1, &[1, 2, 3]), &[3, 2, 1]), Vec::<Vec<u64>>::new());
         // A learner that is no longer desired is removed; a desired one stays.
         let mut with_surplus = group(1, &[1, 2, 3]);
         with_surplus.learners = vec![5, 6];
@@ -228,7 +234,7 @@ mod tests {
         let mut interrupted = group(1, &[1, 2, 3]);
         interrupted.learners = vec![4];
         interrupted.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
-        assert_eq!(converge(interrupted, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
-        assert_eq!(converge(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
+        assert_eq!(apply_steps_until_stable(interrupted, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
+        assert_eq!(apply_steps_until_stable(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
     }
 }

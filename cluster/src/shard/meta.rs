@@ -10,7 +10,7 @@ pub(super) fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
     bytes.push(u8::from(meta.position.is_some()));
     let position = meta.position.unwrap_or_default();
     #[cfg(feature = "planted")]
-    let position = if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::AppliedTwice) {
+    let position = if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::AppliedTwice) {
         fen_raft::LogPosition { index: position.index.saturating_sub(1), ..position }
     } else {
         position

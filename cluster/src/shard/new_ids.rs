@@ -36,7 +36,7 @@ impl OwningCustomer {
     /// The owner of objects without a customer account, which are on the first shard.
     pub(crate) const BANK: Self = Self(0);
 
-    pub(crate) fn of(account: AccountId) -> Self {
+    pub(crate) fn from_account(account: AccountId) -> Self {
         let Home::Slot(_) = home(account) else { return Self::BANK };
         let id = account.get();
         Self(u64::try_from(id).or_else(|_| u64::try_from(id >> 64)).expect("half of 128 bits is 64"))
@@ -59,7 +59,7 @@ impl OwningCustomer {
 /// Returns an id's home slot, which is that of an account with the same id. If such an account has no slot, the
 /// lower half of the id determines it. This function must never change.
 pub(crate) fn home_slot(id: u128) -> Slot {
-    let slot_of = |id| OwningCustomer::of(AccountId::new(id)).slot();
+    let slot_of = |id| OwningCustomer::from_account(AccountId::new(id)).slot();
     slot_of(id)
         .or_else(|| slot_of((id & u128::from(u64::MAX)).max(1)))
         .expect("a short nonzero id has a slot")
@@ -75,7 +75,7 @@ pub(crate) struct OwnedId {
 
 impl IdKind {
     /// Returns the account of the object with this id, even if its customer has moved to another shard.
-    pub(crate) fn account_in(self, book: &Book, id: u128) -> Option<AccountId> {
+    pub(crate) fn account_of_object(self, book: &Book, id: u128) -> Option<AccountId> {
         match self {
             Self::Loan => book.borrower_of(id),
             Self::Receivable => book.receivables().debtor_of(id),
@@ -85,8 +85,8 @@ impl IdKind {
 
     /// Returns whether a book has an object with this id, or had one until its customer moved to another
     /// shard.
-    pub(crate) fn exists_in(self, book: &Book, id: u128) -> bool {
-        self.account_in(book, id).is_some()
+    pub(crate) fn is_known_to_book(self, book: &Book, id: u128) -> bool {
+        self.account_of_object(book, id).is_some()
     }
 
     /// Returns the id at a position in a book's table of this kind, or `None` after the last one.
@@ -135,7 +135,7 @@ pub(crate) fn recorded_decision(order: &AgreementOrder) -> Option<u128> {
 /// Returns the loan that an event may create.
 pub(crate) fn created_by_loan_event(order: &LoanOrder) -> Option<OwnedId> {
     let id = opened_loan(order)?;
-    Some(OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer::of(order.act.account()?) })
+    Some(OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(order.act.account()?) })
 }
 
 /// Returns the receivable, takings loan or decision that an operation may create.
@@ -144,7 +144,7 @@ pub(crate) fn created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
     let loan =
         order.act.microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
     let (kind, id) = receivable.or(loan).or(recorded_decision(order).map(|id| (IdKind::Decision, id)))?;
-    Some(OwnedId { kind, id, owner: OwningCustomer::of(order.account_id) })
+    Some(OwnedId { kind, id, owner: OwningCustomer::from_account(order.account_id) })
 }
 
 /// Returns the decision and the loan that a decided loan may create.
@@ -152,7 +152,7 @@ pub(crate) fn created_by_decided_loan(loan: &DecidedLoan) -> Vec<OwnedId> {
     let decision = OwnedId {
         kind: IdKind::Decision,
         id: loan.decision.id,
-        owner: OwningCustomer::of(loan.account_id()),
+        owner: OwningCustomer::from_account(loan.account_id()),
     };
     created_by_loan_event(&loan.order).into_iter().chain([decision]).collect()
 }
@@ -217,14 +217,14 @@ impl AnnouncedIds {
     /// Returns whether any of the ids is announced, for any owner.
     pub(crate) fn contains_any(&self, kind: IdKind, ids: &[u128]) -> bool {
         let announced = self.lock_ids();
-        ids.iter().any(|id| announced.range(all_owners(kind, *id)).next().is_some())
+        ids.iter().any(|id| announced.range(all_owners_range(kind, *id)).next().is_some())
     }
 
     /// Returns whether an id is announced for its owner's slot.
     pub(crate) fn contains(&self, object: &OwnedId) -> bool {
         let announced = self.lock_ids();
         announced
-            .range(all_owners(object.kind, object.id))
+            .range(all_owners_range(object.kind, object.id))
             .any(|(other, _)| other.owner.shares_slot(object.owner))
     }
 
@@ -238,7 +238,7 @@ impl AnnouncedIds {
     }
 }
 
-fn all_owners(kind: IdKind, id: u128) -> RangeInclusive<OwnedId> {
+fn all_owners_range(kind: IdKind, id: u128) -> RangeInclusive<OwnedId> {
     OwnedId { kind, id, owner: OwningCustomer(0) }..=OwnedId { kind, id, owner: OwningCustomer(u64::MAX) }
 }
 

@@ -411,7 +411,7 @@ async fn run_batcher(
             drop(first.waiter.reply.send(Err(disk_full_error(node))));
             continue;
         }
-        let mut builder = BatchBuilder::with(first);
+        let mut builder = BatchBuilder::starting_with(first);
         let small_permit = if builder.is_small() {
             let is_first = small_slot.available_permits() > 0;
             let Ok(small_permit) = small_slot.clone().acquire_owned().await else { return };
@@ -420,7 +420,7 @@ async fn run_batcher(
             batching_delay.sets_out(builder.clients, expected);
             Some(small_permit)
         } else {
-            carried_over = builder.drain(&mut queue);
+            carried_over = builder.fill_from_queue(&mut queue);
             None
         };
         let (body, waiters) = builder.finish(clock.next_log_time());
@@ -447,7 +447,7 @@ struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    fn with(first: QueuedCommand) -> Self {
+    fn starting_with(first: QueuedCommand) -> Self {
         let (packer, waiters) = (EntryBatchPacker::default(), Vec::new());
         let mut builder = Self { packer, waiters, clients: 0, bytes: 0, principal: None };
         builder.add(first);
@@ -460,7 +460,7 @@ impl BatchBuilder {
         }
         self.set_caller(queued.principal);
         self.bytes += queued.command.body.len();
-        self.packer.add(&queued.command);
+        self.packer.add_command(&queued.command);
         self.waiters.push(Some(queued.waiter));
         self.clients += 1;
     }
@@ -469,23 +469,24 @@ impl BatchBuilder {
     fn set_caller(&mut self, principal: Option<LoggedIdentity>) {
         if principal != self.principal {
             let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
-            self.packer.add(&PackedCommand { kind: steps::kind::SET_CALLER, body });
+            self.packer.add_command(&PackedCommand { kind: steps::kind::SET_CALLER, body });
             self.waiters.push(None);
             self.principal = principal;
         }
     }
 
     /// Returns whether the command fits, together with its caller marker and the marker that ends the entry.
-    fn fits(&self, queued: &QueuedCommand) -> bool {
+    fn has_capacity_for(&self, queued: &QueuedCommand) -> bool {
         let overhead =
             if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
-        self.packer.fits_with(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
+        self.packer
+            .has_capacity_with_extra(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
     }
 
     /// Returns the entry's bytes and the waiters for its responses.
     fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<ResponseWaiter>>) {
         self.set_caller(None);
-        (self.packer.finish_at(log_time), self.waiters)
+        (self.packer.finish_with_log_time(log_time), self.waiters)
     }
 
     fn is_small(&self) -> bool {
@@ -493,9 +494,9 @@ impl BatchBuilder {
     }
 
     /// Drains the queue into the batch, and returns the first command that does not fit.
-    fn drain(&mut self, queue: &mut CommandQueues<QueuedCommand>) -> Option<QueuedCommand> {
+    fn fill_from_queue(&mut self, queue: &mut CommandQueues<QueuedCommand>) -> Option<QueuedCommand> {
         while let Some(next) = queue.try_recv() {
-            if !self.fits(&next) {
+            if !self.has_capacity_for(&next) {
                 return Some(next);
             }
             self.add(next);
@@ -512,12 +513,12 @@ impl BatchBuilder {
     ) -> Option<QueuedCommand> {
         let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
         loop {
-            let left_over = self.drain(queue);
+            let left_over = self.fill_from_queue(queue);
             if left_over.is_some() || self.clients >= expected || !self.is_small() {
                 return left_over;
             }
             match tokio::time::timeout_at(deadline, queue.recv()).await {
-                Ok(Some(next)) if self.fits(&next) => self.add(next),
+                Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
                 Ok(Some(next)) => return Some(next),
                 Ok(None) | Err(_) => return None,
             }

@@ -101,11 +101,11 @@ impl Proposer {
             }
             PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
             PeerRequest::Read(read) => {
-                ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch(read).await
+                ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch_query(read).await
             }
             // The router has already made sure that the replica is caught up.
             PeerRequest::StaleRead(read) | PeerRequest::FollowerRead(read) => {
-                ShardReader { proposer: self, from: ReadFrom::Replica }.dispatch(read).await
+                ShardReader { proposer: self, from: ReadFrom::Replica }.dispatch_query(read).await
             }
         }
     }
@@ -114,18 +114,18 @@ impl Proposer {
 impl ShardReader<'_> {
     /// Dispatches a query. Each arm is boxed, because a single future covering all of them is so large that
     /// it takes a fifth of this crate's compile time.
-    fn dispatch(&self, read: ShardQuery) -> BoxFuture<'_, Result<Bytes, ServeError>> {
+    fn dispatch_query(&self, read: ShardQuery) -> BoxFuture<'_, Result<Bytes, ServeError>> {
         match read {
-            ShardQuery::Accounts(ids) => self.accounts(ids).boxed(),
-            ShardQuery::Transfers(ids) => self.transfers(ids).boxed(),
+            ShardQuery::Accounts(ids) => self.read_accounts(ids).boxed(),
+            ShardQuery::Transfers(ids) => self.read_transfers(ids).boxed(),
             ShardQuery::AccountTransfers(filter) => self.account_transfers(filter).boxed(),
-            ShardQuery::Balances(filter) => self.balances(filter).boxed(),
-            ShardQuery::Positions(ids) => self.positions(ids).boxed(),
-            ShardQuery::ReservedFor(ids) => self.reserved_for(ids).boxed(),
+            ShardQuery::Balances(filter) => self.read_balance_history(filter).boxed(),
+            ShardQuery::Positions(ids) => self.read_account_positions(ids).boxed(),
+            ShardQuery::ReservedFor(ids) => self.read_incoming_reservations(ids).boxed(),
             ShardQuery::QueryAccounts(filter) => self.query_accounts(filter).boxed(),
             ShardQuery::QueryTransfers(filter) => self.query_transfers(filter).boxed(),
-            ShardQuery::Loans(ids) => self.loans(ids).boxed(),
-            ShardQuery::Report(line) => self.report(line).boxed(),
+            ShardQuery::Loans(ids) => self.read_loans(ids).boxed(),
+            ShardQuery::Report(line) => self.run_report_line(line).boxed(),
             ShardQuery::ReceivablePayments => self.receivable_payments().boxed(),
             ShardQuery::SecurityReplies(command) => self.security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.loans_here(ids).boxed(),
@@ -134,44 +134,46 @@ impl ShardReader<'_> {
             ShardQuery::DecisionIdState(ids) => self.id_state(IdKind::Decision, ids).boxed(),
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
             ShardQuery::UnrecordedIds(page) => self.unrecorded_ids(page).boxed(),
-            ShardQuery::LoansOf(ids) => self.loans_of(ids).boxed(),
+            ShardQuery::LoansOf(ids) => self.read_loans_of_accounts(ids).boxed(),
             ShardQuery::Verdicts(ids) => self.leg_decisions(ids).boxed(),
-            ShardQuery::Moved(query) => self.moved(query).boxed(),
+            ShardQuery::Moved(query) => self.read_loan_event_amounts(query).boxed(),
             ShardQuery::Totals => self.read_encoded(|machine| trial_balance(machine.books())).boxed(),
-            ShardQuery::Audit => self.audit(None).boxed(),
-            ShardQuery::AuditBehind(index) => self.audit(Some(index)).boxed(),
+            ShardQuery::Audit => self.run_audit(None).boxed(),
+            ShardQuery::AuditBehind(index) => self.run_audit(Some(index)).boxed(),
             ShardQuery::AuditHistory => self.audit_history().boxed(),
             ShardQuery::AuditLives(request) => {
                 self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
             ShardQuery::BusinessDate => self.business_date().boxed(),
-            ShardQuery::CopiedAt => self.copied_at().boxed(),
-            ShardQuery::Statement(request) => self.statement(request).boxed(),
+            ShardQuery::CopiedAt => self.read_copy_position().boxed(),
+            ShardQuery::Statement(request) => self.read_statement_page(request).boxed(),
             ShardQuery::LoanStatement(request) => self.loan_statement(request).boxed(),
-            ShardQuery::AskedBy(ids) => self.submitted_by(ids).boxed(),
-            ShardQuery::OpenedBy(ids) => self.opened_by(ids).boxed(),
+            ShardQuery::AskedBy(ids) => self.read_transfer_submitters(ids).boxed(),
+            ShardQuery::OpenedBy(ids) => self.read_account_openers(ids).boxed(),
             ShardQuery::AllowedToday(person) => self.allowed_today(person).boxed(),
             ShardQuery::Details(orders) => self.loan_order_details(orders).boxed(),
-            ShardQuery::Reservations(ids) => self.reservations(ids).boxed(),
+            ShardQuery::Reservations(ids) => self.read_reservations(ids).boxed(),
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
             ShardQuery::GeneralLedger(request) => self.general_ledger(request).boxed(),
-            ShardQuery::AccountsAtCut(request) => self.at_cut(request, CutContent::Accounts).boxed(),
-            ShardQuery::GeneralLedgerAtCut(request) => self.at_cut(request, CutContent::Lines).boxed(),
-            ShardQuery::TotalsAtCut(request) => self.at_cut(request, CutContent::Totals).boxed(),
+            ShardQuery::AccountsAtCut(request) => self.read_at_cut(request, CutContent::Accounts).boxed(),
+            ShardQuery::GeneralLedgerAtCut(request) => self.read_at_cut(request, CutContent::Lines).boxed(),
+            ShardQuery::TotalsAtCut(request) => self.read_at_cut(request, CutContent::Totals).boxed(),
             ShardQuery::PayeeSides(request) => self.payee_sides(request).boxed(),
-            ShardQuery::Portfolio => self.portfolio().boxed(),
+            ShardQuery::Portfolio => self.read_loan_portfolio().boxed(),
             ShardQuery::DayEndStatus => self.day_end_status().boxed(),
-            ShardQuery::Feed(request) => self.feed(request).boxed(),
-            ShardQuery::Clearing => self.clearing().boxed(),
+            ShardQuery::Feed(request) => self.read_feed_page(request).boxed(),
+            ShardQuery::Clearing => self.read_clearing_totals().boxed(),
             ShardQuery::SearchTransfers(search) => self.search_transfers(search).boxed(),
             ShardQuery::SearchAccounts(search) => self.search_accounts(search).boxed(),
-            ShardQuery::Turnover(request) => self.turnover(request).boxed(),
-            ShardQuery::Export(request) => self.export(request).boxed(),
+            ShardQuery::Turnover(request) => self.read_turnover(request).boxed(),
+            ShardQuery::Export(request) => self.read_export_part(request).boxed(),
             ShardQuery::Head(request) => self.read_history_head(request).boxed(),
             ShardQuery::Inclusion(request) => self.inclusion_proof(request).boxed(),
             ShardQuery::Consistency(request) => self.consistency_proof(request).boxed(),
-            ShardQuery::Archive(request) => self.archive(request.before, None).boxed(),
-            ShardQuery::ArchiveTo(request) => self.archive(request.before, Some(request.to)).boxed(),
+            ShardQuery::Archive(request) => self.archive_segments_before(request.before, None).boxed(),
+            ShardQuery::ArchiveTo(request) => {
+                self.archive_segments_before(request.before, Some(request.to)).boxed()
+            }
             ShardQuery::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
             ShardQuery::SegmentPiece(request) => self.segment_chunk(request).boxed(),
             ShardQuery::BackupPiece(request) => self.backup_chunk(request).boxed(),
@@ -183,7 +185,7 @@ impl ShardReader<'_> {
         &self,
         read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
     ) -> Result<Bytes, ServeError> {
-        Ok(encoded(&self.read_state(read).await?))
+        Ok(encode_protobuf(&self.read_state(read).await?))
     }
 
     async fn receivable_payments(&self) -> Result<Bytes, ServeError> {
@@ -214,9 +216,9 @@ impl ShardReader<'_> {
         encode_json(&self.read_state(move |shard| shard.books().loan_order_details(&orders)).await?)
     }
 
-    async fn reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
-        encode_json(&self.read_state(move |shard| shard.books().reservations(&ids)).await?)
+        encode_json(&self.read_state(move |shard| shard.books().reservation_details(&ids)).await?)
     }
 
     async fn preview_authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
@@ -224,7 +226,7 @@ impl ShardReader<'_> {
         response.map_err(|error| ServeError::Rejected(error.to_string()))
     }
 
-    async fn copied_at(&self) -> Result<Bytes, ServeError> {
+    async fn read_copy_position(&self) -> Result<Bytes, ServeError> {
         let at = self.proposer.group().read(|machine| machine.copied_at()).await?;
         Ok(Bytes::copy_from_slice(&at.to_le_bytes()))
     }
@@ -238,10 +240,10 @@ impl ShardReader<'_> {
         let result = self
             .proposer
             .executor()
-            .run_blocking(self.proposer.snapshot_leader().reader(request)?)
+            .run_blocking(self.proposer.snapshot_leader().chunk_reader(request)?)
             .await
             .flatten();
-        result.map(|chunk| encoded(&chunk)).map_err(|error| {
+        result.map(|chunk| encode_protobuf(&chunk)).map_err(|error| {
             // A missing file is permanent, so retrying does not help.
             if error.kind() == std::io::ErrorKind::NotFound {
                 ServeError::Rejected(error.to_string())
@@ -304,7 +306,7 @@ impl ShardReader<'_> {
         if is_served { Ok(()) } else { Err(ServeError::Busy) }
     }
 
-    async fn accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         let found = self.read_for_accounts(ids, |books, ids| {
             let account =
@@ -315,10 +317,10 @@ impl ShardReader<'_> {
             };
             wire::Accounts { found: found.map(message).collect() }
         });
-        Ok(encoded(&found.await?))
+        Ok(encode_protobuf(&found.await?))
     }
 
-    async fn positions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_account_positions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         let found = self.read_for_accounts(ids, |books, ids| {
             let position = |id: &AccountId| {
@@ -335,18 +337,18 @@ impl ShardReader<'_> {
         let message = |position: &Option<fen_book::Position>| {
             position.as_ref().map(records::position_message).unwrap_or_default()
         };
-        Ok(encoded(&wire::Positions { found: found.await?.iter().map(message).collect() }))
+        Ok(encode_protobuf(&wire::Positions { found: found.await?.iter().map(message).collect() }))
     }
 
-    async fn reserved_for(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_incoming_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts: Vec<AccountId> = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         self.read_encoded(move |machine| {
             let mut reserved: BTreeMap<AccountId, Vec<wire::OpenPending>> = BTreeMap::new();
             let payees: BTreeSet<&AccountId> = accounts.iter().collect();
             let table = machine.books().cross_shard_transfers();
-            for open in table
-                .filtered(|open| open.is_reservation() && payees.contains(&open.transfer.credit_account_id))
-            {
+            for open in table.matching_transfers(|open| {
+                open.is_reservation() && payees.contains(&open.transfer.credit_account_id)
+            }) {
                 reserved.entry(open.transfer.credit_account_id).or_default().push(wire::OpenPending {
                     id: records::halves(open.transfer.id.get()),
                     amount: records::halves(open.transfer.amount.get()),
@@ -362,7 +364,7 @@ impl ShardReader<'_> {
         .await
     }
 
-    async fn transfers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_transfers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
         let tail = |machine: &ShardMachine| {
             let found = history::tail_lookup(machine.shard().book(), &ids);
@@ -375,7 +377,7 @@ impl ShardReader<'_> {
         let message = |record: &Option<Transfer>| wire::FoundTransfer {
             transfer: record.as_ref().map(records::transfer_message),
         };
-        Ok(encoded(&wire::Transfers { found: found.iter().map(message).collect() }))
+        Ok(encode_protobuf(&wire::Transfers { found: found.iter().map(message).collect() }))
     }
 
     async fn account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
@@ -393,10 +395,10 @@ impl ShardReader<'_> {
         let transfers =
             self.proposer.read_journal(move || history::account_transfers(&journal, part, &filter)).await?;
         self.check_still_served(filter.account_id).await?;
-        Ok(encoded(&transfer_list(&client_view(filter.account_id, transfers))))
+        Ok(encode_protobuf(&transfer_list(&client_view(filter.account_id, transfers))))
     }
 
-    async fn balances(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
+    async fn read_balance_history(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
         let filter = records::account_filter(&filter).map_err(ServeError::Rejected)?;
         let tail = move |machine: &ShardMachine| {
             (history::tail_balances(machine.shard().book(), &filter), machine.shard().journal().clone())
@@ -409,7 +411,7 @@ impl ShardReader<'_> {
             self.proposer.read_journal(move || history::account_balances(&journal, part, &filter)).await?;
         self.check_still_served(filter.account_id).await?;
         let lines = lines.iter().map(records::balance_message).collect();
-        Ok(encoded(&wire::BalanceLines { lines }))
+        Ok(encode_protobuf(&wire::BalanceLines { lines }))
     }
 
     async fn query_accounts(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
@@ -420,7 +422,7 @@ impl ShardReader<'_> {
             found.map(|account| books.account_view(account)).collect::<Vec<_>>()
         });
         let message = |account| wire::FoundAccount { account: Some(records::account_message(account)) };
-        Ok(encoded(&wire::Accounts { found: accounts.await?.iter().map(message).collect() }))
+        Ok(encode_protobuf(&wire::Accounts { found: accounts.await?.iter().map(message).collect() }))
     }
 
     async fn query_transfers(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
@@ -433,14 +435,14 @@ impl ShardReader<'_> {
         let lookup = self.proposer.lookup();
         let query = move || history::query_transfers(&journal, lookup.as_deref(), tail, &filter);
         let transfers = self.proposer.read_journal(query).await?;
-        Ok(encoded(&transfer_list(&client_view(AccountId::ZERO, transfers))))
+        Ok(encode_protobuf(&transfer_list(&client_view(AccountId::ZERO, transfers))))
     }
 
-    async fn loans(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_loans(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         self.run_report(Report::Loans(decode_ids(&ids)?)).await
     }
 
-    async fn loans_of(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_loans_of_accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         let found = self.read_for_accounts(accounts, |books, accounts| {
             let book = books.shard().book();
@@ -448,10 +450,10 @@ impl ShardReader<'_> {
             accounts.iter().flat_map(account_loans).collect::<Vec<_>>()
         });
         let ids = found.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
-        Ok(encoded(&wire::Ids { ids }))
+        Ok(encode_protobuf(&wire::Ids { ids }))
     }
 
-    async fn moved(&self, query: wire::MovedQuery) -> Result<Bytes, ServeError> {
+    async fn read_loan_event_amounts(&self, query: wire::MovedQuery) -> Result<Bytes, ServeError> {
         let loan = records::wide(query.loan);
         let view = self.read_state(move |shard| {
             let book = shard.shard().book();
@@ -464,7 +466,7 @@ impl ShardReader<'_> {
                 .and_then(|view| view.moved_by(records::wide(Some(event))))
                 .and_then(|amount| records::halves(amount.get())),
         };
-        Ok(encoded(&wire::MovedReply {
+        Ok(encode_protobuf(&wire::MovedReply {
             account_id: view.as_ref().and_then(|view| records::halves(view.account_id.get())),
             amounts: query.events.into_iter().map(moved).collect(),
             collects_in_full: view.as_ref().is_some_and(|view| view.collects_in_full),
@@ -476,8 +478,9 @@ impl ShardReader<'_> {
         // Check announcements first: an id that is no longer announced is either in the ledger or never will
         // be.
         let is_announced = self.proposer.announced_ids().contains_any(id_kind, &ids);
-        let is_taken = self
-            .read_state(move |machine| ids.iter().any(|id| id_kind.exists_in(machine.shard().book(), *id)));
+        let is_taken = self.read_state(move |machine| {
+            ids.iter().any(|id| id_kind.is_known_to_book(machine.shard().book(), *id))
+        });
         let state = match (is_taken.await?, is_announced) {
             (true, _) => IdState::Taken,
             (false, true) => IdState::Announced,
@@ -496,7 +499,7 @@ impl ShardReader<'_> {
                 .collect::<Vec<_>>()
         });
         let ids = local_ids.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
-        Ok(encoded(&wire::Ids { ids }))
+        Ok(encode_protobuf(&wire::Ids { ids }))
     }
 }
 
@@ -504,7 +507,7 @@ fn encode_json(value: &impl Serialize) -> Result<Bytes, ServeError> {
     serde_json::to_vec(value).map(Bytes::from).map_err(|error| ServeError::Unavailable(error.to_string()))
 }
 
-fn encoded(message: &impl Message) -> Bytes {
+fn encode_protobuf(message: &impl Message) -> Bytes {
     Bytes::from(message.encode_to_vec())
 }
 
@@ -526,7 +529,7 @@ fn transfer_list(transfers: &[Transfer]) -> wire::Transfers {
 
 /// Sums all accounts of the shard, per ledger.
 fn trial_balance(books: &ShardLedger) -> wire::TrialBalance {
-    wire::TrialBalance { ledgers: sum_by_ledger(books.accounts()) }
+    wire::TrialBalance { ledgers: sum_by_ledger(books.served_accounts()) }
 }
 
 fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire::LedgerTotals {

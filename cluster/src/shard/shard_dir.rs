@@ -25,7 +25,7 @@ pub struct CorruptionError(String);
 
 impl CorruptionError {
     /// Wraps a corruption message in an I/O error.
-    pub fn error(error: impl std::fmt::Display) -> io::Error {
+    pub fn new_io_error(error: impl std::fmt::Display) -> io::Error {
         io::Error::new(io::ErrorKind::InvalidData, Self(error.to_string()))
     }
 
@@ -97,14 +97,14 @@ impl ShardDir {
         let dir = self.checkpoint_dir();
         self.disk.create_dir(&dir)?;
         PageStore::open(self.disk.clone(), &dir).map_err(|error| {
-            if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) }
+            if error.is_corruption() { CorruptionError::new_io_error(error) } else { io::Error::other(error) }
         })
     }
 
     /// Opens the sealed journal.
-    pub fn journal(&self) -> io::Result<Journal> {
+    pub fn open_journal(&self) -> io::Result<Journal> {
         Journal::open(self.disk.clone(), &self.base.join("journal")).map_err(|error| {
-            if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) }
+            if error.is_corruption() { CorruptionError::new_io_error(error) } else { io::Error::other(error) }
         })
     }
 

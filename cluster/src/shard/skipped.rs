@@ -79,7 +79,7 @@ impl FailedCommand {
             op,
             reason: reason[..end].trim().to_owned(),
             set_aside: item,
-            digest: digest(packed),
+            digest: packed_command_digest(packed),
         }
     }
 
@@ -119,7 +119,7 @@ fn op_name(packed: &PackedCommand) -> &'static str {
 }
 
 /// Returns the SHA-256 of a command's kind and bytes.
-pub(crate) fn digest(packed: &PackedCommand) -> String {
+pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
     HEXLOWER
         .encode(&Sha256::new().chain_update(packed.kind.to_le_bytes()).chain_update(&packed.body).finalize())
 }
@@ -141,14 +141,14 @@ struct ShardFailureState {
 }
 
 impl ShardFailures {
-    fn state(&self) -> MutexGuard<'_, ShardFailureState> {
+    fn lock_state(&self) -> MutexGuard<'_, ShardFailureState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the skip list with that of the cluster directory.
     pub(crate) fn set_skip_list(&self, listed: Vec<FailedCommand>) {
         self.has_any.store(!listed.is_empty(), Ordering::Release);
-        self.state().skip_list = listed;
+        self.lock_state().skip_list = listed;
     }
 
     /// Records that the replica has stopped at a command.
@@ -159,18 +159,18 @@ impl ShardFailures {
             reason = failed.reason,
             "a command failed an assertion"
         );
-        self.state().failed = Some(failed);
+        self.lock_state().failed = Some(failed);
         self.changed.send_modify(|count| *count += 1);
     }
 
     /// Returns the command at which the replica has stopped.
     pub fn failed_command(&self) -> Option<FailedCommand> {
-        self.state().failed.clone()
+        self.lock_state().failed.clone()
     }
 
     /// Returns whether the replica stopped at a command that is now skipped, so that it can restart.
     pub(crate) fn can_restart(&self) -> bool {
-        let state = self.state();
+        let state = self.lock_state();
         state
             .failed
             .as_ref()
@@ -184,16 +184,16 @@ impl ShardFailures {
 
     /// Clears the failure when the replica restarts.
     pub(crate) fn clear_failure(&self) {
-        self.state().failed = None;
+        self.lock_state().failed = None;
     }
 
     /// Returns the skip list entries for a command: none, one for the entire command, or the items omitted
     /// from an end-of-day run.
-    pub(crate) fn skips_for(&self, entry: u64, command: u32) -> Vec<FailedCommand> {
+    pub(crate) fn skip_list_entries_for(&self, entry: u64, command: u32) -> Vec<FailedCommand> {
         if !self.has_any.load(Ordering::Acquire) {
             return Vec::new();
         }
-        let state = self.state();
+        let state = self.lock_state();
         let is_match = |listed: &&FailedCommand| (listed.entry, listed.command) == (entry, command);
         state.skip_list.iter().filter(is_match).cloned().collect()
     }
@@ -203,8 +203,8 @@ impl ShardFailures {
         if !self.has_any.load(Ordering::Acquire) {
             return None;
         }
-        let command_digest = digest(packed);
-        let state = self.state();
+        let command_digest = packed_command_digest(packed);
+        let state = self.lock_state();
         let skipped = state.skip_list.iter().find(|listed| listed.matches_digest(&command_digest))?;
         Some(format!(
             "{} fails an assertion of this release ({}); nothing was applied, and log entry {} is skipped",
@@ -236,7 +236,7 @@ impl FailureRegistry {
     }
 
     /// Returns the shards whose local replicas have stopped, with the failing commands.
-    pub(crate) fn failed(&self) -> Vec<(u32, FailedCommand)> {
+    pub(crate) fn failed_shards(&self) -> Vec<(u32, FailedCommand)> {
         let shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
         let mut failed: Vec<_> = shards
             .iter()
@@ -247,7 +247,7 @@ impl FailureRegistry {
     }
 
     /// Returns a receiver that is notified whenever a replica stops.
-    pub(crate) fn changes(&self) -> watch::Receiver<u64> {
+    pub(crate) fn subscribe_to_failures(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }
 }

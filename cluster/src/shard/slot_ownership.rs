@@ -49,7 +49,7 @@ pub(crate) struct ShardHistoryStart {
 
 impl ShardHistoryStart {
     /// Returns the position at which the shard's change feed starts.
-    pub(crate) fn position(&self) -> FeedPosition {
+    pub(crate) fn feed_start_position(&self) -> FeedPosition {
         FeedPosition::after(self.records, self.accounts, Timestamp::new(self.last_stamp))
     }
 }
@@ -148,19 +148,19 @@ impl SlotOwnership {
         if self.shard_split.is_some_and(|shard_split| at.get() < shard_split.since) {
             return false;
         }
-        match (home(account), self.epoch(at)) {
+        match (home(account), self.epoch_at(at)) {
             (Home::Slot(slot), Some(epoch)) => epoch.served.has(slot),
             (Home::Slot(_), None) | (Home::Everywhere | Home::Inherited, _) => true,
         }
     }
 
-    fn epoch(&self, at: Timestamp) -> Option<&ReportingEpoch> {
+    fn epoch_at(&self, at: Timestamp) -> Option<&ReportingEpoch> {
         self.epochs.iter().rev().find(|epoch| epoch.since <= at.get())
     }
 
     /// Returns the share of an account's balances that this shard reports.
     pub(crate) fn own_share(&self, account: AccountId, at: Timestamp, balances: Balances) -> Balances {
-        let excluded = self.epoch(at).map_or(&[][..], |epoch| &epoch.apart);
+        let excluded = self.epoch_at(at).map_or(&[][..], |epoch| &epoch.apart);
         let Ok(index) = excluded.binary_search_by_key(&account.get(), |(id, _)| *id) else { return balances };
         let [debits_pending, debits_posted, credits_pending, credits_posted] =
             excluded[index].1.map(Amount::new);
@@ -183,18 +183,18 @@ impl SlotOwnership {
     }
 
     /// Encodes the record as checkpoint pages.
-    pub(crate) fn pages(&self) -> Vec<Vec<u8>> {
-        to_pages(&self.bytes())
+    pub(crate) fn to_checkpoint_pages(&self) -> Vec<Vec<u8>> {
+        split_into_pages(&self.to_json_bytes())
     }
 
     /// Serializes the record. The result is identical on all replicas.
-    pub(crate) fn bytes(&self) -> Bytes {
+    pub(crate) fn to_json_bytes(&self) -> Bytes {
         Bytes::from(serde_json::to_vec(self).expect("slot ownership is always serializable"))
     }
 }
 
 /// Splits arbitrary bytes into checkpoint pages, each prefixed with the length of its payload.
-pub(crate) fn to_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
+pub(crate) fn split_into_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
     let page = |chunk: &[u8]| {
         let mut page = Vec::with_capacity(PAGE_BYTES);
         page.extend_from_slice(&(chunk.len() as u64).to_le_bytes());
@@ -205,7 +205,7 @@ pub(crate) fn to_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
     bytes.chunks(PAGE_BYTES - size_of::<u64>()).map(page).collect()
 }
 
-/// Accumulates the pages written by [`to_pages`] and decodes their JSON.
+/// Accumulates the pages written by [`split_into_pages`] and decodes their JSON.
 #[derive(Default)]
 pub(crate) struct OwnershipPages(Vec<u8>);
 

@@ -57,7 +57,7 @@ pub(crate) enum CheckpointStage {
     /// Started. Entries applied from now on are not included.
     Started,
     /// Complete, with its record of cross-shard balances.
-    Complete(Arc<Snapshot>, Arc<wire::PictureCut>),
+    Complete(Arc<ShardSnapshot>, Arc<wire::PictureCut>),
 }
 
 /// A checkpoint request to the state machine. See [`crate::shard::ShardMachine`].
@@ -86,7 +86,7 @@ impl CheckpointRequest {
         self.position.is_some() && self.position == position
     }
 
-    pub(crate) fn finish(self, snapshot: Snapshot, cut: Arc<wire::PictureCut>) {
+    pub(crate) fn finish(self, snapshot: ShardSnapshot, cut: Arc<wire::PictureCut>) {
         self.stage.send_replace(CheckpointStage::Complete(Arc::new(snapshot), cut));
     }
 }
@@ -96,7 +96,7 @@ impl CheckpointRequest {
 ///
 /// It is never assembled in memory. Pages are read from the checkpoint's generation, which stays readable
 /// while it is referenced, and segments from their immutable files.
-pub(crate) struct Snapshot {
+pub(crate) struct ShardSnapshot {
     generation: Arc<Generation>,
     journal: Arc<Journal>,
     /// The number of segments that the checkpoint depends on.
@@ -112,7 +112,7 @@ struct CachedSnapshotContents {
     contents: SnapshotContents,
 }
 
-impl Snapshot {
+impl ShardSnapshot {
     pub(crate) fn new(
         generation: Arc<Generation>,
         journal: Arc<Journal>,
@@ -122,7 +122,7 @@ impl Snapshot {
         Self { generation, journal, segment_count, disk, listing: Mutex::default() }
     }
 
-    fn listing(&self) -> io::Result<Arc<CachedSnapshotContents>> {
+    fn cached_contents(&self) -> io::Result<Arc<CachedSnapshotContents>> {
         let mut listing = self.listing.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(listing) = &*listing {
             return Ok(listing.clone());
@@ -178,7 +178,7 @@ impl Snapshot {
         };
         let (content, size) = match selector {
             What::ContentsFrom(offset) => {
-                let contents = &self.listing()?.bytes;
+                let contents = &self.cached_contents()?.bytes;
                 let size = contents.len() as u64;
                 let (bytes, start) = (length(*offset, size)?, usize::try_from(*offset).map_err(|_| eof())?);
                 (contents[start..start + bytes].to_vec(), size)
@@ -205,20 +205,20 @@ impl Snapshot {
     }
 }
 
-impl StateSnapshotContent for Snapshot {
+impl StateSnapshotContent for ShardSnapshot {
     fn parts(&self) -> io::Result<Vec<SnapshotPart>> {
-        let listing = self.listing()?;
-        Ok(iter::once(SnapshotPart::of(&listing.bytes)).chain(listing.contents.parts()).collect())
+        let listing = self.cached_contents()?;
+        Ok(iter::once(SnapshotPart::from_content(&listing.bytes)).chain(listing.contents.parts()).collect())
     }
 
     fn size(&self) -> io::Result<u64> {
-        let listing = self.listing()?;
+        let listing = self.cached_contents()?;
         let parts: u64 = listing.contents.parts().map(|part| part.bytes).sum();
         Ok(listing.bytes.len() as u64 + parts)
     }
 
     fn read(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
-        let listing = self.listing()?;
+        let listing = self.cached_contents()?;
         let (head, page_bytes) = (listing.bytes.len() as u64, PAGE_BYTES as u64);
         let pages_end = head + listing.contents.pages.len() as u64 * page_bytes;
         let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
@@ -241,7 +241,7 @@ impl StateSnapshotContent for Snapshot {
                 }
                 bytes
             } else {
-                let (segment, within) = listing.contents.segment_at(offset - pages_end)?;
+                let (segment, within) = listing.contents.segment_at_offset(offset - pages_end)?;
                 let bytes = to_index(segment.size - within)?.min(buffer.len());
                 self.read_segment(segment.number, &mut buffer[..bytes], within)?;
                 bytes

@@ -36,7 +36,7 @@ impl SettledSum {
     }
 
     /// Adds one transfer.
-    pub(crate) fn add(&mut self, leg: TransferId, amount: Amount) {
+    pub(crate) fn add_transfer(&mut self, leg: TransferId, amount: Amount) {
         let mut hasher = Sha256::new();
         hasher.update(leg.get().to_le_bytes());
         hasher.update(amount.get().to_le_bytes());
@@ -52,14 +52,16 @@ impl SettledSum {
     /// target.
     pub(crate) fn add_record(&mut self, record: &Transfer, is_source: bool) {
         if record.flags.intersects(TransferFlags::CROSS_SHARD) {
-            return self.add(record.id, record.amount);
+            return self.add_transfer(record.id, record.amount);
         }
         let posts = record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let non_settling = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER);
         match (is_source, posts) {
-            (true, true) => self.add(step_id(record.pending_id, Step::Leg), record.amount),
-            (false, true) => self.add(record.pending_id, record.amount),
-            (false, false) if !record.flags.intersects(non_settling) => self.add(record.id, record.amount),
+            (true, true) => self.add_transfer(step_id(record.pending_id, Step::Leg), record.amount),
+            (false, true) => self.add_transfer(record.pending_id, record.amount),
+            (false, false) if !record.flags.intersects(non_settling) => {
+                self.add_transfer(record.id, record.amount)
+            }
             (true | false, false) => {}
         }
     }
@@ -89,7 +91,7 @@ pub(crate) struct ClearingTally(Arc<Mutex<ClearingSums>>);
 
 impl ClearingTally {
     /// Locks the totals. A concurrent caller waits and then finds the work already done.
-    pub(crate) fn sums(&self) -> MutexGuard<'_, ClearingSums> {
+    pub(crate) fn lock_sums(&self) -> MutexGuard<'_, ClearingSums> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

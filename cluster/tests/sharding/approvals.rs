@@ -28,9 +28,12 @@ async fn approve_last(approver: &Client) {
         panic!("no proposals")
     };
     let proposal = views.pop().unwrap().proposal;
-    access_request(approver, AccessControlRequest::Release { id: proposal.id, hash: proposal.hash() })
-        .await
-        .unwrap();
+    access_request(
+        approver,
+        AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() },
+    )
+    .await
+    .unwrap();
 }
 
 async fn paid_by(client: &Client, account: AccountId) -> u128 {

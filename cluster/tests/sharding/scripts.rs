@@ -14,7 +14,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, Command, CreateTransferStatus, Position, QueryFilter,
     Reply, Timestamp, Transfer, TransferId,
 };
-use fen_script::golden::{self, Blessing};
+use fen_script::golden::{self, MismatchAction};
 use fen_script::{BookSubject, Subject};
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -107,7 +107,7 @@ async fn send_supported(twins: &mut SingleAndShardedClusters, mut request: Reque
 async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> {
     let mut requests = Vec::new();
     let recording = &mut requests;
-    let recorded = golden::script(path, Blessing::Check, move |start| {
+    let recorded = golden::run_script(path, MismatchAction::Check, move |start| {
         recording.push((start.get(), None));
         Box::new(CommandRecorder { book: BookSubject::new(start), requests: recording })
     });
@@ -132,7 +132,12 @@ async fn golden_scripts_give_the_results_of_one_shard() {
     let listed = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sharding/differences.txt");
     let listed = std::fs::read_to_string(listed).unwrap();
     let selection = std::env::var("FEN_SHARDING_SCRIPTS").ok();
-    let scripts = [golden::all(), golden::loans(), golden::agreements(), golden::deposits()];
+    let scripts = [
+        golden::transfer_script_paths(),
+        golden::loan_script_paths(),
+        golden::agreement_script_paths(),
+        golden::deposit_script_paths(),
+    ];
     let mut unexpected = Vec::new();
     for path in scripts.into_iter().flat_map(Result::unwrap) {
         // The name determines the sample and the shards, so that adding a script affects no other.

@@ -100,7 +100,7 @@ impl SingleNodeCluster {
         let machine = NodeEnvironment::from_host_machine(&config).unwrap();
         let environment =
             NodeEnvironment { disk: Arc::new(MemoryDisk::new()), clock, indexes: None, ..machine };
-        let node = Node::start_in(environment, config).await.unwrap();
+        let node = Node::start_in_environment(environment, config).await.unwrap();
         let client = Client::new(std::slice::from_ref(&client_address), CLIENT_OPTIONS).unwrap();
         client.init(vec![wire::Node { id: 1, peer_address, client_address }], shards).await.unwrap();
         Self { client, node, _directory: directory }

@@ -10,9 +10,10 @@ use fen_book::{
 };
 use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::{
-    Certificates, Config, Node, NodeEnvironment, NodeError, NodeResourceLimits, SecurityConfig, TimingConfig,
+    Config, Node, NodeEnvironment, NodeError, NodeResourceLimits, PemCredentials, SecurityConfig,
+    TimingConfig,
 };
-use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, Release, node_name};
+use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, ReleaseVersions, node_name};
 use fen_store::disk::{MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -50,7 +51,7 @@ pub struct TestCluster {
     runtimes: Vec<Option<Runtime>>,
     pub disks: Vec<Arc<MemoryDisk>>,
     /// The release that each node runs from its next start.
-    pub releases: Vec<Release>,
+    pub releases: Vec<ReleaseVersions>,
     pub client: Client,
     _directory: tempfile::TempDir,
 }
@@ -122,17 +123,19 @@ impl TestCluster {
         let (mut nodes, mut runtimes) = (Vec::new(), Vec::new());
         for (index, config) in configs.iter().enumerate() {
             let runtime = runtime();
-            nodes.push(Some(start_on(&runtime, config, disks.get(index), Release::CURRENT).await.unwrap()));
+            nodes.push(Some(
+                start_on(&runtime, config, disks.get(index), ReleaseVersions::CURRENT).await.unwrap(),
+            ));
             runtimes.push(Some(runtime));
         }
         let clients: Vec<String> = configs.iter().map(|config| config.client_address.to_string()).collect();
         let mut options = CLIENT_OPTIONS;
-        if let Some(pem) = configs[0].certificates().unwrap() {
-            let pem: Certificates = pem;
+        if let Some(pem) = configs[0].read_pem_credentials().unwrap() {
+            let pem: PemCredentials = pem;
             options.security = Some(pem.client_security());
         }
         let client = Client::new(&clients, options).unwrap();
-        let releases = vec![Release::CURRENT; configs.len()];
+        let releases = vec![ReleaseVersions::CURRENT; configs.len()];
         Self { configs, nodes, runtimes, disks, releases, client, _directory: directory }
     }
 
@@ -296,14 +299,14 @@ async fn start_on(
     runtime: &Runtime,
     config: &Config,
     disk: Option<&Arc<MemoryDisk>>,
-    release: Release,
+    release: ReleaseVersions,
 ) -> Result<Node, NodeError> {
     let environment = NodeEnvironment { release, ..NodeEnvironment::from_host_machine(config)? };
     let environment = match disk {
         Some(disk) => NodeEnvironment { disk: disk.clone(), ..environment },
         None => environment,
     };
-    runtime.spawn(Node::start_in(environment, config.clone())).await.unwrap()
+    runtime.spawn(Node::start_in_environment(environment, config.clone())).await.unwrap()
 }
 
 fn certificates(directory: &Path, node: u64, ca: &CertificateAuthority) -> SecurityConfig {

@@ -63,7 +63,7 @@ fn file_table() -> BuildResult<String> {
     Ok(out + "];\n")
 }
 
-/// Generates a struct with a field for each English message of an area: a text, or a `Template` if the message
+/// Generates a struct with a field for each English message of an area: a text, or a `MessageTemplate` if the message
 /// has arguments.
 fn area_struct(area: &str, name: &str) -> BuildResult<String> {
     let source = fs::read_to_string(format!("locales/en/{area}.ftl"))?;
@@ -81,7 +81,7 @@ fn area_struct(area: &str, name: &str) -> BuildResult<String> {
     for (id, has_arguments) in messages {
         let field = id[prefix.len()..].replace('-', "_");
         let (kind, value) = if has_arguments {
-            ("Template", format!(r#"Template {{ language, id: "{id}" }}"#))
+            ("MessageTemplate", format!(r#"MessageTemplate {{ language, id: "{id}" }}"#))
         } else {
             ("&'static str", format!(r#"language.text("{id}")"#))
         };

@@ -1,6 +1,6 @@
 //! The part of an audit that runs without blocking commands.
 
-use super::{Audit, Recount, chunk_of};
+use super::{Audit, BalanceRecount, chunk_of};
 use crate::shard::Shard;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{AccountId, AccountSlot, CHUNK_RECORDS, RecordNumber};
@@ -17,10 +17,10 @@ const REMAINING_RECORDS_MAX: u64 = 2 * CHUNK_RECORDS as u64;
 /// a cluster be compared at the same log entry.
 pub struct SealedAudit {
     journal: Arc<Journal>,
-    recount: Recount,
+    recount: BalanceRecount,
     /// The first record that has not been summed.
     next: RecordNumber,
-    accounts: Accounts,
+    accounts: AccountSlotLookup,
 }
 
 /// A shard's position, which bounds what an audit can sum off the shard's thread.
@@ -32,12 +32,12 @@ pub struct AuditPosition {
 }
 
 /// A copy of the book's mapping from account id to slot.
-struct Accounts {
+struct AccountSlotLookup {
     ids: Vec<AccountId>,
     index: SlotIndex,
 }
 
-impl Accounts {
+impl AccountSlotLookup {
     fn extend(&mut self, ids: &[AccountId]) {
         for id in ids {
             let slot = u32::try_from(self.ids.len()).unwrap_or(u32::MAX);
@@ -68,9 +68,9 @@ impl SealedAudit {
     pub fn new(shard: &Shard) -> Self {
         Self {
             journal: Arc::clone(shard.journal()),
-            recount: Recount::default(),
+            recount: BalanceRecount::default(),
             next: RecordNumber::ZERO,
-            accounts: Accounts { ids: Vec::new(), index: SlotIndex::with_capacity(0) },
+            accounts: AccountSlotLookup { ids: Vec::new(), index: SlotIndex::with_capacity(0) },
         }
     }
 
@@ -89,7 +89,7 @@ impl SealedAudit {
         let errors = if is_large {
             self.sum_in_background(position, first)
         } else {
-            self.count(position.below);
+            self.recount_records_below(position.below);
             verify(&journal, first)
         };
         for error in errors {
@@ -108,20 +108,20 @@ impl SealedAudit {
             });
             let counting = scope.spawn(|| {
                 lower_priority();
-                self.count(position.below);
+                self.recount_records_below(position.below);
             });
             counting.join().expect("summing does not panic");
             files.join().expect("hashing does not panic")
         })
     }
 
-    fn count(&mut self, below: RecordNumber) {
+    fn recount_records_below(&mut self, below: RecordNumber) {
         let Self { journal, recount, next, accounts } = self;
-        for found in journal.records(*next).below(below) {
+        for found in journal.records_from(*next).ending_before(below) {
             match found {
                 Ok(found) => {
                     recount.advance_to(*next, found.number, journal);
-                    recount.record(&found.record, |id| accounts.slot_of(id));
+                    recount.process_record(&found.record, |id| accounts.slot_of(id));
                     *next = RecordNumber::new(found.number.get() + 1);
                 }
                 Err(error) => recount.record_error(error.to_string()),
@@ -136,7 +136,7 @@ impl SealedAudit {
     pub fn finish(&mut self, shard: &Shard) -> Audit {
         let position = shard.audit_position(self.known_accounts());
         self.accounts.extend(&position.new_accounts);
-        self.count(position.below);
+        self.recount_records_below(position.below);
         // The book's tail is added for this call only and undone afterwards.
         let balances = std::mem::take(&mut self.recount.balances);
         let tail = shard.book().tail();
@@ -145,8 +145,8 @@ impl SealedAudit {
             |slot: AccountSlot| usize::try_from(slot.get()).ok().and_then(|index| balances.get(index));
         let before: Vec<_> =
             touched.map(|slot| (slot, balances_of(slot).copied().unwrap_or_default())).collect();
-        let mut with_tail = Recount { balances, ..self.recount.clone() };
-        let audit = with_tail.tail(shard.book());
+        let mut with_tail = BalanceRecount { balances, ..self.recount.clone() };
+        let audit = with_tail.add_tail_and_compare(shard.book());
         self.recount.balances = with_tail.balances;
         for (slot, balances) in before {
             *self.recount.balances_mut(slot) = balances;
@@ -159,7 +159,7 @@ impl SealedAudit {
 fn verify(journal: &Journal, from: RecordNumber) -> Vec<String> {
     let mut errors = Vec::new();
     if from.is_zero() {
-        errors.extend(journal.corruption());
+        errors.extend(journal.corruption_errors());
         errors.extend(journal.verify_index());
         errors.extend(journal.verify_record_roots());
     }

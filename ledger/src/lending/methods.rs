@@ -17,11 +17,11 @@ const WRONG_REPLY: &str = "the reply type matches the command";
 /// Selects the loan's own account.
 const OWN_ACCOUNT: AccountId = AccountId::ZERO;
 
-const fn repayment(account_id: AccountId, amount: Amount) -> LoanAction {
+const fn repay_action(account_id: AccountId, amount: Amount) -> LoanAction {
     LoanAction::Repay { account_id, amount, in_advance: None }
 }
 
-fn accepted(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
+fn check_accepted(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
     let LoanReply::Orders(outcomes) = reply else { unreachable!("{WRONG_REPLY}") };
     let outcome = *outcomes.first().expect("each event has an outcome");
     let is_accepted = matches!(outcome.status, LoanStatus::Created | LoanStatus::Exists);
@@ -112,8 +112,8 @@ macro_rules! lending_methods {
             request: LoanRequest,
             $($argument: $kind),*
         ) -> Result<Outcome<LoanStatus>, LendingError> {
-            let command = LoanCommand::Orders(vec![request.order($action)]);
-            accepted(&$run!(self.loans(&command))?)
+            let command = LoanCommand::Orders(vec![request.into_order($action)]);
+            check_accepted(&$run!(self.loans(&command))?)
         }
     };
     ($($rows:tt)*) => {
@@ -146,15 +146,15 @@ lending_methods! {
     }
     /// Collects a repayment from the loan's account.
     repay(amount: Amount) {
-        repayment(OWN_ACCOUNT, amount)
+        repay_action(OWN_ACCOUNT, amount)
     }
     /// Collects everything that is due from the loan's account.
     repay_due() {
-        repayment(OWN_ACCOUNT, DUE)
+        repay_action(OWN_ACCOUNT, DUE)
     }
     /// Collects a repayment from another account.
     repay_from(account: AccountId, amount: Amount) {
-        repayment(account, amount)
+        repay_action(account, amount)
     }
     /// Collects a prepayment from the loan's account.
     prepay(amount: Amount) {

@@ -74,7 +74,7 @@ impl ValuedPage {
 }
 
 /// Returns a page of the entries whose value date is in this range.
-pub(super) fn by_value(
+pub(super) fn page_by_value_date(
     history: &impl Past,
     request: &StatementQuery,
     (first, last): (BusinessDate, BusinessDate),

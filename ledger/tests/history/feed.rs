@@ -98,7 +98,7 @@ fn feed_returns_every_change_once_in_order() {
 
     // A corrupt block is reported as a gap, and everything else is returned.
     let corrupt = segment(&world.disk, 1);
-    assert!(world.disk.flip(&corrupt, 200_000, 3));
+    assert!(world.disk.flip_bit(&corrupt, 200_000, 3));
     let received = pages(&world.ledger, FeedRequest { limit: 8_189, ..FeedRequest::default() });
     let gaps: Vec<_> = received.iter().flat_map(|page| &page.gaps).collect();
     assert_eq!(gaps.len(), 1, "{gaps:?}");
@@ -190,7 +190,7 @@ fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
     let all = pages(&ledger, request(8_189, None)).into_iter().flat_map(|page| page.changes);
     let before = all.map(|change| change.0).nth(65_500).unwrap();
     let is_found = (0..size).rev().step_by(40).any(|offset| {
-        assert!(disk.flip(&first, offset, 1));
+        assert!(disk.flip_bit(&first, offset, 1));
         let received = ledger.feed(&FeedRequest { from: before, ..request(100, None) }).unwrap();
         let Some(gap) = received.gaps.first() else { return false };
         assert_eq!(

@@ -237,7 +237,7 @@ fn corrupt_block_is_reported_and_hides_only_its_lines() {
     let all_entries = world.entries(CASH);
     // Corrupt a block in the middle of the second segment.
     let corrupt = segment(&world.disk, 1);
-    assert!(world.disk.flip(&corrupt, 200_000, 3));
+    assert!(world.disk.flip_bit(&corrupt, 200_000, 3));
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
         let pages = world.pages(&page_of(CASH, direction, 8_189));
         let errors: Vec<_> = pages.iter().flat_map(|page| &page.faults).collect();

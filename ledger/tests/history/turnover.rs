@@ -76,7 +76,7 @@ fn sums_match_the_reference_records() {
     // A sum that needs a corrupt block reports it and counts the rest. A sum served from the segment
     // directory never reads the block.
     let corrupt = segment(&world.disk, 1);
-    assert!(world.disk.flip(&corrupt, 200_000, 3));
+    assert!(world.disk.flip_bit(&corrupt, 200_000, 3));
     assert_eq!(request(&world, &TurnoverQuery::default()), reference_sums(&world, |_| true));
     let period = Period::Stamps { min: world.timestamp(65_600), max: world.timestamp(200_000) };
     let found = world.ledger.turnover(&TurnoverQuery { period, ..TurnoverQuery::default() }).unwrap();

@@ -27,10 +27,10 @@ const WRITTEN_OFF_AFTER_DAYS: u64 = 45;
 /// 5 January 2026.
 const FIRST_DAY: i32 = 20_458;
 const BATCH_SIZE: usize = 1_024;
-const PRODUCT: u128 = 101;
-const YUAN: LedgerCode = LedgerCode::new(156);
-const CODE: Code = Code::new(1);
-const CASH: AccountId = AccountId::new(1);
+const PRODUCT_ID: u128 = 101;
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
+const DEFAULT_CODE: Code = Code::new(1);
+const CASH_ACCOUNT_ID: AccountId = AccountId::new(1);
 
 /// The purpose of an id.
 #[derive(Clone, Copy)]
@@ -51,7 +51,7 @@ pub(super) struct AgingBank {
     pub(super) problems: Vec<String>,
 }
 
-fn date(day: u64) -> BusinessDate {
+fn business_date_of_day(day: u64) -> BusinessDate {
     BusinessDate::new(FIRST_DAY.saturating_add(i32::try_from(day).unwrap_or(i32::MAX)))
 }
 
@@ -61,7 +61,7 @@ impl AgingBank {
         Self { borrowers, has_random_ids, day: 0, disbursed: 0, written_off: 0, problems: Vec::new() }
     }
 
-    fn account(&self, number: u64) -> AccountId {
+    fn borrower_account_id(&self, number: u64) -> AccountId {
         AccountId::new(u128::from(number % self.borrowers + 1) << 64 | 1)
     }
 
@@ -85,20 +85,21 @@ impl AgingBank {
     /// Registers the product, and opens the borrowers' accounts with enough money for all interest.
     pub(super) fn open_accounts(&mut self, ledger: &Ledger) -> LoadResult<()> {
         let failed = |error: &dyn std::fmt::Display| LoadError::Accounts(error.to_string());
-        let cash = Account { id: CASH, ledger: YUAN, code: CODE, ..Account::default() };
+        let cash =
+            Account { id: CASH_ACCOUNT_ID, ledger: CNY_LEDGER, code: DEFAULT_CODE, ..Account::default() };
         ledger.create_accounts(&[cash])?.all_created().map_err(|error| failed(&error))?;
         for first in (0..self.borrowers).step_by(BATCH_SIZE) {
             let (mut accounts, mut deposits) = (Vec::new(), Vec::new());
             for number in (first..self.borrowers).take(BATCH_SIZE) {
-                let id = self.account(number);
+                let id = self.borrower_account_id(number);
                 accounts.push(Account { id, flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS, ..cash });
                 deposits.push(Transfer {
                     id: TransferId::new(u128::from(number) + 1),
-                    debit_account_id: CASH,
+                    debit_account_id: CASH_ACCOUNT_ID,
                     credit_account_id: id,
                     amount: Amount::new(1_000_000_000),
-                    ledger: YUAN,
-                    code: CODE,
+                    ledger: CNY_LEDGER,
+                    code: DEFAULT_CODE,
                     ..Transfer::default()
                 });
             }
@@ -111,16 +112,17 @@ impl AgingBank {
             rate: Percent::new(4, 100).map(Rate::daily),
             ..SpecifiedTerms::default()
         };
-        let product = Product { id: PRODUCT, ledger: YUAN, terms, collects: true, ..Product::default() };
+        let product =
+            Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, collects: true, ..Product::default() };
         ledger.loans(&LoanCommand::PutProduct(Box::new(product)))?;
         Ok(())
     }
 
-    fn disbursement(&self, day: u64, number: u64) -> LoanOrder {
+    fn build_disbursement(&self, day: u64, number: u64) -> LoanOrder {
         let random = hash_of(u128::from(number));
         let opening = Opening {
-            product_id: PRODUCT,
-            account_id: self.account(number),
+            product_id: PRODUCT_ID,
+            account_id: self.borrower_account_id(number),
             amount: Amount::new(100_000 + u128::from(random % 2_900_000)),
             terms: SpecifiedTerms {
                 periods: Some(INSTALMENT_COUNTS[usize::try_from(number % 3).unwrap_or(0)]),
@@ -131,7 +133,7 @@ impl AgingBank {
         LoanOrder {
             id: self.id(IdRole::Disbursement, day, number),
             loan_id: self.id(IdRole::Loan, day, number),
-            effective_on: date(day),
+            effective_on: business_date_of_day(day),
             act: LoanAction::Disburse(Box::new(opening)),
         }
     }
@@ -154,7 +156,7 @@ impl AgingBank {
         let day = self.day;
         let numbers = self.first_loan_of(day)..self.first_loan_of(day + 1);
         let mut orders: Vec<LoanOrder> =
-            numbers.clone().map(|number| self.disbursement(day, number)).collect();
+            numbers.clone().map(|number| self.build_disbursement(day, number)).collect();
         let mut operations = numbers.end - numbers.start;
         self.disbursed = numbers.end;
         if let Some(opened) = day.checked_sub(WRITTEN_OFF_AFTER_DAYS) {
@@ -162,7 +164,12 @@ impl AgingBank {
             for number in numbers.filter(|number| number % WRITTEN_OFF_ONE_IN == 7) {
                 let (id, loan_id) =
                     (self.id(IdRole::WriteOff, day, number), self.id(IdRole::Loan, opened, number));
-                orders.push(LoanOrder { id, loan_id, effective_on: date(day), act: LoanAction::WriteOff });
+                orders.push(LoanOrder {
+                    id,
+                    loan_id,
+                    effective_on: business_date_of_day(day),
+                    act: LoanAction::WriteOff,
+                });
                 self.written_off += 1;
                 operations += 1;
             }
@@ -170,7 +177,7 @@ impl AgingBank {
         self.send(ledger, &orders, LoanStatus::Created)?;
         self.day += 1;
         while let LoanReply::DayEnd(reply) =
-            ledger.loans(&LoanCommand::DayEnd { through: date(day), loans_max: 0 })?
+            ledger.loans(&LoanCommand::DayEnd { through: business_date_of_day(day), loans_max: 0 })?
         {
             let status = reply.outcome.status;
             self.record_problem_unless(status == LoanStatus::Created, || {
@@ -187,7 +194,7 @@ impl AgingBank {
     /// Checks the ledger against what was sent, and returns its portfolio.
     pub(super) fn verify(&mut self, ledger: &Ledger) -> LoadResult<Portfolio> {
         let first_day = (0..self.day).find(|day| self.first_loan_of(day + 1) > 0).unwrap_or(0);
-        let first = self.disbursement(first_day, 0);
+        let first = self.build_disbursement(first_day, 0);
         let is_known = ledger.lookup_loans(&[first.loan_id])?.iter().all(Option::is_some);
         self.record_problem_unless(is_known, || "the first loan is not found".to_owned());
         self.send(ledger, &[first], LoanStatus::Exists)?;

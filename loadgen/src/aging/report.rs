@@ -1,10 +1,10 @@
 //! The results of `fen bench aging`, and the cost of a bank's loans that follows from them.
 
-use crate::charts::short;
+use crate::charts::format_axis_label;
 use crate::cost::{AccountLoad, Usage, read_last_line};
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
-use crate::measure::{ratio, to_f64};
+use crate::measure::{ratio_or_zero, to_f64};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::Path;
@@ -72,7 +72,7 @@ impl AgingReport {
                 "the aging report must be verified and cover 3 years or more".into(),
             ));
         };
-        let per_account = |total: f64| ratio(total, to_f64(last.open_loans)) * open_loans;
+        let per_account = |total: f64| ratio_or_zero(total, to_f64(last.open_loans)) * open_loans;
         let disk_growth = to_f64(last.disk_bytes.saturating_sub(before.disk_bytes));
         Ok(AccountLoad {
             memory_bytes: per_account(to_f64(
@@ -103,10 +103,11 @@ impl fmt::Display for AgingReport {
                 f,
                 "{number:>4}  {open_loans:>10}  {closed_loans:>12}  {retired_loans:>9}  {memory:>10.1}"
             )?;
-            writeln!(f, "  {disk:>8.1}  {:>12}  {restart_ms:>10.0}", short(year.per_second))?;
+            writeln!(f, "  {disk:>8.1}  {:>12}  {restart_ms:>10.0}", format_axis_label(year.per_second))?;
         }
         if let [_, second, .., last] = &self.years[..] {
-            let change = |value: fn(&AgingYear) -> f64| (ratio(value(last), value(second)) - 1.0) * 100.0;
+            let change =
+                |value: fn(&AgingYear) -> f64| (ratio_or_zero(value(last), value(second)) - 1.0) * 100.0;
             writeln!(
                 f,
                 "\nYear {} against year 2: memory {:+.1} %, throughput {:+.1} %, restart time {:+.1} %",

@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         eprintln!("no `fen` binary in this program's directory: build it, or specify one with --program");
         return ExitCode::from(2);
     };
-    let is_sandboxed = match sandbox::enter() {
+    let is_sandboxed = match sandbox::reexec_in_namespaces() {
         Ok(()) => true,
         Err(reason) => {
             println!(

@@ -5,9 +5,9 @@
 //! replacement.
 
 use super::sandbox::Sandbox;
-use super::{POLL_INTERVAL, TIMEOUT};
+use super::{POLL_INTERVAL, RECOVERY_TIMEOUT};
 use crate::error::{LoadError, LoadResult};
-use crate::target::Cluster;
+use crate::target::ClusterTarget;
 use fen_api::wire;
 use fen_cluster::local::LocalCluster;
 use std::fs::File;
@@ -58,7 +58,7 @@ pub enum ChaosFault {
 
 impl ChaosFault {
     /// The faults that need only processes and files.
-    const UNSANDBOXED: [Self; 10] = [
+    const WITHOUT_SANDBOX: [Self; 10] = [
         Self::KillLeader,
         Self::KillFollower,
         Self::KillAll,
@@ -71,16 +71,16 @@ impl ChaosFault {
         Self::BitRot,
     ];
     /// The faults that need the sandbox's networks and disk.
-    const SANDBOXED: [Self; 4] =
+    const NEEDING_SANDBOX: [Self; 4] =
         [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
 
     /// Returns all faults that this environment supports.
-    pub(super) fn all(is_sandboxed: bool) -> impl Iterator<Item = Self> {
+    pub(super) fn all_supported(is_sandboxed: bool) -> impl Iterator<Item = Self> {
         let clock = Some(Self::ClockAhead).filter(|_| has_faketime());
-        Self::UNSANDBOXED
+        Self::WITHOUT_SANDBOX
             .into_iter()
             .chain(clock)
-            .chain(Self::SANDBOXED.into_iter().filter(move |_| is_sandboxed))
+            .chain(Self::NEEDING_SANDBOX.into_iter().filter(move |_| is_sandboxed))
     }
 
     /// Returns a human-readable description.
@@ -106,10 +106,10 @@ impl ChaosFault {
 }
 
 /// A seeded random number generator (`SplitMix64`).
-pub(super) struct Rng(pub u64);
+pub(super) struct ChaosRng(pub u64);
 
-impl Rng {
-    pub(super) fn below(&mut self, limit: u64) -> u64 {
+impl ChaosRng {
+    pub(super) fn next_below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -117,17 +117,17 @@ impl Rng {
         (mixed ^ (mixed >> 31)) % limit.max(1)
     }
 
-    pub(super) fn index(&mut self, length: usize) -> usize {
-        let value = self.below(length as u64);
+    pub(super) fn random_index(&mut self, length: usize) -> usize {
+        let value = self.next_below(length as u64);
         usize::try_from(value).expect("a number below a usize length fits in usize")
     }
 
-    fn duration(&mut self, from_ms: u64, to_ms: u64) -> Duration {
-        Duration::from_millis(from_ms + self.below(to_ms - from_ms + 1))
+    fn random_duration(&mut self, from_ms: u64, to_ms: u64) -> Duration {
+        Duration::from_millis(from_ms + self.next_below(to_ms - from_ms + 1))
     }
 
-    pub(super) fn pause(&mut self, from_ms: u64, to_ms: u64) {
-        std::thread::sleep(self.duration(from_ms, to_ms));
+    pub(super) fn sleep_random_ms(&mut self, from_ms: u64, to_ms: u64) {
+        std::thread::sleep(self.random_duration(from_ms, to_ms));
     }
 }
 
@@ -135,8 +135,8 @@ impl Rng {
 pub(super) struct FaultInjector<'a> {
     pub processes: &'a mut LocalCluster,
     pub sandbox: Option<&'a Sandbox>,
-    pub cluster: &'a Cluster,
-    pub rng: &'a mut Rng,
+    pub cluster: &'a ClusterTarget,
+    pub rng: &'a mut ChaosRng,
 }
 
 impl FaultInjector<'_> {
@@ -144,14 +144,14 @@ impl FaultInjector<'_> {
     ///
     /// # Errors
     /// Returns an error if the fault cannot be injected or recovery times out.
-    pub(super) fn inject(&mut self, fault_kind: ChaosFault, shard: u32) -> LoadResult<()> {
-        let size = self.processes.size();
-        let leader = self.cluster.leader(shard)?;
-        let index = (0..size).find(|index| self.processes.node(*index).0 == leader);
+    pub(super) fn inject_and_heal(&mut self, fault_kind: ChaosFault, shard: u32) -> LoadResult<()> {
+        let size = self.processes.node_count();
+        let leader = self.cluster.wait_for_leader(shard)?;
+        let index = (0..size).find(|index| self.processes.node_details(*index).0 == leader);
         let leader_index = index.ok_or_else(|| {
             LoadError::Process(format!("leader node {leader} is not part of the local cluster"))
         })?;
-        let follower_index = (leader_index + 1 + self.rng.index(size - 1)) % size;
+        let follower_index = (leader_index + 1 + self.rng.random_index(size - 1)) % size;
         let others = |index: usize| (0..size).filter(move |other| *other != index);
         let outbound = |index: usize| others(index).map(move |other| (index, other));
         let inbound = |index: usize| others(index).map(move |other| (other, index));
@@ -162,26 +162,30 @@ impl FaultInjector<'_> {
             ChaosFault::StopLeader => self.pause_nodes(&[leader_index]),
             ChaosFault::StopFollower => self.pause_nodes(&[follower_index]),
             ChaosFault::StopAll => self.pause_nodes(&(0..size).collect::<Vec<_>>()),
-            ChaosFault::RollingRestart => (0..size).try_for_each(|index| self.restart(index, &[])),
+            ChaosFault::RollingRestart => (0..size).try_for_each(|index| self.restart_node(index, &[])),
             ChaosFault::BusyDisk => self.keep_disk_busy(),
             ChaosFault::ClockAhead => {
-                self.restart(follower_index, &CLOCK_HOUR_AHEAD_PREFIX)?;
-                self.rng.pause(200, 1_000);
-                self.restart(follower_index, &[])
+                self.restart_node(follower_index, &CLOCK_HOUR_AHEAD_PREFIX)?;
+                self.rng.sleep_random_ms(200, 1_000);
+                self.restart_node(follower_index, &[])
             }
             ChaosFault::Replace => {
-                let index = 1 + self.rng.index(size - 1);
-                self.replace(index)
+                let index = 1 + self.rng.random_index(size - 1);
+                self.discard_and_replace_node(index)
             }
             ChaosFault::BitRot => {
-                let index = 1 + self.rng.index(size - 1);
+                let index = 1 + self.rng.random_index(size - 1);
                 self.inject_bit_rot(index)
             }
-            ChaosFault::PartitionLeader => {
-                self.cut(&outbound(leader_index).chain(inbound(leader_index)).collect::<Vec<_>>())
+            ChaosFault::PartitionLeader => self.cut_links_temporarily(
+                &outbound(leader_index).chain(inbound(leader_index)).collect::<Vec<_>>(),
+            ),
+            ChaosFault::DropLeaderInbound => {
+                self.cut_links_temporarily(&inbound(leader_index).collect::<Vec<_>>())
             }
-            ChaosFault::DropLeaderInbound => self.cut(&inbound(leader_index).collect::<Vec<_>>()),
-            ChaosFault::DropFollowerOutbound => self.cut(&outbound(follower_index).collect::<Vec<_>>()),
+            ChaosFault::DropFollowerOutbound => {
+                self.cut_links_temporarily(&outbound(follower_index).collect::<Vec<_>>())
+            }
             ChaosFault::FullDisk => self.fill_disk(),
         }
     }
@@ -189,11 +193,11 @@ impl FaultInjector<'_> {
     /// Kills nodes and restarts them in random order.
     fn kill_and_restart(&mut self, mut nodes: Vec<usize>) -> LoadResult<()> {
         for index in &nodes {
-            self.processes.kill(*index);
+            self.processes.kill_node(*index);
         }
         while !nodes.is_empty() {
-            let index = nodes.swap_remove(self.rng.index(nodes.len()));
-            self.rng.pause(0, 1_500);
+            let index = nodes.swap_remove(self.rng.random_index(nodes.len()));
+            self.rng.sleep_random_ms(0, 1_500);
             self.processes.start_node(index)?;
         }
         Ok(())
@@ -202,24 +206,24 @@ impl FaultInjector<'_> {
     /// Pauses nodes for a while.
     fn pause_nodes(&mut self, nodes: &[usize]) -> LoadResult<()> {
         for index in nodes {
-            self.processes.suspend(*index)?;
+            self.processes.suspend_node(*index)?;
         }
-        self.rng.pause(200, 3_000);
+        self.rng.sleep_random_ms(200, 3_000);
         for index in nodes {
-            self.processes.resume(*index)?;
+            self.processes.resume_node(*index)?;
         }
         Ok(())
     }
 
     /// Stops a node gracefully, restarts it with the command prefix `command_prefix`, and waits until it
     /// knows the leader of each group.
-    fn restart(&mut self, index: usize, command_prefix: &[&str]) -> LoadResult<()> {
-        let (shards, _replicas) = self.cluster.topology()?;
+    fn restart_node(&mut self, index: usize, command_prefix: &[&str]) -> LoadResult<()> {
+        let (shards, _replicas) = self.cluster.shard_and_replica_counts()?;
         self.processes.stop_node(index);
         self.processes.start_node_under(index, command_prefix)?;
         // A client is bound to the runtime on which it is created.
-        let client = self.cluster.block_on(async { self.processes.client_of(index) })?;
-        let deadline = Instant::now() + TIMEOUT;
+        let client = self.cluster.block_on(async { self.processes.client_for_node(index) })?;
+        let deadline = Instant::now() + RECOVERY_TIMEOUT;
         loop {
             let status = self.cluster.block_on(client.status());
             let groups = status.map_or_else(|_| Vec::new(), |status| status.groups);
@@ -245,7 +249,8 @@ impl FaultInjector<'_> {
     fn keep_disk_busy(&mut self) -> LoadResult<()> {
         let busy_file = self.processes.data_directory(1).with_file_name("busy");
         let fault = |error| LoadError::File { path: busy_file.clone(), error };
-        let (chunk, deadline) = (vec![0x5a_u8; 8 << 20], Instant::now() + self.rng.duration(1_000, 5_000));
+        let (chunk, deadline) =
+            (vec![0x5a_u8; 8 << 20], Instant::now() + self.rng.random_duration(1_000, 5_000));
         while Instant::now() < deadline {
             let mut file = File::create(&busy_file).map_err(fault)?;
             (0..8).try_for_each(|_| file.write_all(&chunk)).and_then(|()| file.sync_all()).map_err(fault)?;
@@ -254,17 +259,17 @@ impl FaultInjector<'_> {
     }
 
     /// Discards a node with its disk and replaces it with a node that has a new id.
-    fn replace(&mut self, index: usize) -> LoadResult<()> {
-        let (lost, ..) = self.processes.node(index);
-        let (id, peer_address, client_address) = self.processes.replace(index)?;
+    fn discard_and_replace_node(&mut self, index: usize) -> LoadResult<()> {
+        let (lost, ..) = self.processes.node_details(index);
+        let (id, peer_address, client_address) = self.processes.replace_node(index)?;
         let node = wire::Node {
             id,
             peer_address: peer_address.to_string(),
             client_address: client_address.to_string(),
         };
-        self.cluster.block_on(self.cluster.client().replace_node(lost, node))?;
-        let deadline = Instant::now() + TIMEOUT;
-        while !self.cluster.block_on(self.cluster.client().plan())?.is_empty() {
+        self.cluster.block_on(self.cluster.next_client().replace_node(lost, node))?;
+        let deadline = Instant::now() + RECOVERY_TIMEOUT;
+        while !self.cluster.block_on(self.cluster.next_client().plan())?.is_empty() {
             if Instant::now() > deadline {
                 return Err(LoadError::Process(format!(
                     "timed out waiting for node {id} to take over the replicas of node {lost}"
@@ -278,17 +283,17 @@ impl FaultInjector<'_> {
     /// Flips a bit in a node's files while it is down. If the node then fails to start, only replacing it can
     /// restore its data.
     fn inject_bit_rot(&mut self, index: usize) -> LoadResult<()> {
-        self.processes.kill(index);
+        self.processes.kill_node(index);
         let files = list_files(self.processes.data_directory(index))?;
         if !files.is_empty() {
-            flip_bit(&files[self.rng.index(files.len())], self.rng)?;
+            flip_bit(&files[self.rng.random_index(files.len())], self.rng)?;
         }
         self.processes.start_node(index)?;
-        let (.., address) = self.processes.node(index);
-        let (mut deadline, mut is_listening) = (Instant::now() + TIMEOUT, false);
+        let (.., address) = self.processes.node_details(index);
+        let (mut deadline, mut is_listening) = (Instant::now() + RECOVERY_TIMEOUT, false);
         while Instant::now() < deadline {
             if self.processes.exit_status(index).is_some() {
-                return self.replace(index);
+                return self.discard_and_replace_node(index);
             }
             if !is_listening && TcpStream::connect_timeout(&address, STARTUP_FAILURE_TIMEOUT).is_ok() {
                 (deadline, is_listening) = (Instant::now() + STARTUP_FAILURE_TIMEOUT, true);
@@ -299,18 +304,18 @@ impl FaultInjector<'_> {
     }
 
     /// Cuts the given links for a while.
-    fn cut(&mut self, links: &[(usize, usize)]) -> LoadResult<()> {
+    fn cut_links_temporarily(&mut self, links: &[(usize, usize)]) -> LoadResult<()> {
         let sandbox = self.sandbox.ok_or_else(no_sandbox)?;
-        links.iter().try_for_each(|(from, to)| sandbox.cut(*from, *to))?;
-        self.rng.pause(1_000, 5_000);
-        links.iter().try_for_each(|(from, to)| sandbox.heal(*from, *to))
+        links.iter().try_for_each(|(from, to)| sandbox.cut_link(*from, *to))?;
+        self.rng.sleep_random_ms(1_000, 5_000);
+        links.iter().try_for_each(|(from, to)| sandbox.restore_link(*from, *to))
     }
 
     /// Fills the small disk for a while.
     fn fill_disk(&mut self) -> LoadResult<()> {
         let sandbox = self.sandbox.ok_or_else(no_sandbox)?;
-        sandbox.fill()?;
-        self.rng.pause(1_000, 5_000);
+        sandbox.make_small_disk_full()?;
+        self.rng.sleep_random_ms(1_000, 5_000);
         sandbox.restore_disk()
     }
 }
@@ -349,12 +354,12 @@ fn list_files(dir: &Path) -> LoadResult<Vec<PathBuf>> {
 }
 
 /// Flips one bit of a file.
-fn flip_bit(path: &Path, rng: &mut Rng) -> LoadResult<()> {
+fn flip_bit(path: &Path, rng: &mut ChaosRng) -> LoadResult<()> {
     let mut try_flip = || -> std::io::Result<()> {
         let file = File::options().read(true).write(true).open(path)?;
-        let (offset, mut byte) = (rng.below(file.metadata()?.len()), [0_u8]);
+        let (offset, mut byte) = (rng.next_below(file.metadata()?.len()), [0_u8]);
         file.read_exact_at(&mut byte, offset)?;
-        byte[0] ^= 1 << rng.below(8);
+        byte[0] ^= 1 << rng.next_below(8);
         file.write_all_at(&byte, offset)
     };
     try_flip().map_err(|error| LoadError::File { path: path.to_owned(), error })

@@ -1,7 +1,7 @@
 //! The chaos sandbox. Each node has its own network namespace on a common bridge, so that any link between
 //! two nodes can be cut. One node has a small disk that can be filled.
 //!
-//! The entire run has its own namespaces (see [`enter`]): nothing is visible outside, and everything is
+//! The entire run has its own namespaces (see [`reexec_in_namespaces`]): nothing is visible outside, and everything is
 //! removed when the run ends, however it ends. It uses tools from `util-linux` and `iproute2`.
 //!
 //! **Invariants.** A cut is one-directional: packets from one node to another are dropped silently. The
@@ -31,7 +31,7 @@ const SMALL_DISK_SIZE_OPTION: &str = "size=12g";
 /// Maximum attempts to fill the disk. A concurrent write can make an attempt fail.
 const FILL_ATTEMPTS_MAX: usize = 100;
 /// Time limit for creating a namespace, which succeeds almost immediately or not at all.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const NAMESPACE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval at which to poll for the namespace.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -44,7 +44,7 @@ const UNSHARE_ARGS: [&str; 8] =
 ///
 /// # Errors
 /// Returns an error if namespaces are not permitted or a tool is missing.
-pub fn enter() -> Result<(), String> {
+pub fn reexec_in_namespaces() -> Result<(), String> {
     use std::os::unix::process::CommandExt as _;
     if std::env::var_os(SANDBOX_ENV).is_some() {
         return Ok(());
@@ -73,7 +73,7 @@ fn run_tool(command: &mut Command) -> LoadResult<()> {
     Err(LoadError::Process(format!("{name}: {}", String::from_utf8_lossy(&output.stderr).trim())))
 }
 
-fn ip(args: &[&str]) -> LoadResult<()> {
+fn run_ip_command(args: &[&str]) -> LoadResult<()> {
     run_tool(Command::new("ip").args(args))
 }
 
@@ -86,7 +86,7 @@ impl NodeNetwork {
             Command::new("unshare").args(["--net", "sleep", "infinity"]).stdin(Stdio::null()).spawn();
         let holder = Self(holder.map_err(|error| LoadError::Process(format!("unshare: {error}")))?);
         let (own_namespace, deadline) =
-            (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + TIMEOUT);
+            (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + NAMESPACE_TIMEOUT);
         while std::fs::read_link(holder.namespace_path()).ok() == own_namespace {
             if Instant::now() > deadline {
                 return Err(LoadError::Process("unshare: timed out creating a network namespace".to_owned()));
@@ -134,19 +134,21 @@ impl Sandbox {
     /// disk.
     ///
     /// # Errors
-    /// Returns an error if a tool fails, because the process is not inside the sandbox (see [`enter`]) or the
+    /// Returns an error if a tool fails, because the process is not inside the sandbox (see [`reexec_in_namespaces`]) or the
     /// machine no longer permits the operation.
     pub fn new(nodes: u16, small_disk_link: &Path) -> LoadResult<Self> {
-        ip(&["link", "set", "lo", "up"])?;
-        ip(&["link", "add", "fen0", "type", "bridge"])?;
-        ip(&["addr", "add", CLIENT_ADDRESS, "dev", "fen0"])?;
-        ip(&["link", "set", "fen0", "up"])?;
+        run_ip_command(&["link", "set", "lo", "up"])?;
+        run_ip_command(&["link", "add", "fen0", "type", "bridge"])?;
+        run_ip_command(&["addr", "add", CLIENT_ADDRESS, "dev", "fen0"])?;
+        run_ip_command(&["link", "set", "fen0", "up"])?;
         let mut networks = Vec::new();
         for index in 0..usize::from(nodes) {
             let network = NodeNetwork::new()?;
             let (port, holder) = (format!("fen0-{index}"), network.0.id().to_string());
-            ip(&["link", "add", &port, "type", "veth", "peer", "name", "eth0", "netns", &holder])?;
-            ip(&["link", "set", &port, "master", "fen0", "up"])?;
+            run_ip_command(&[
+                "link", "add", &port, "type", "veth", "peer", "name", "eth0", "netns", &holder,
+            ])?;
+            run_ip_command(&["link", "set", &port, "master", "fen0", "up"])?;
             network.run(&["ip", "addr", "add", &format!("{}/24", node_address(index)), "dev", "eth0"])?;
             network.run(&["ip", "link", "set", "eth0", "up"])?;
             network.run(&["ip", "link", "set", "lo", "up"])?;
@@ -170,7 +172,7 @@ impl Sandbox {
     }
 
     /// Returns the command prefix that starts a program in each node's network.
-    pub fn launchers(&self) -> Vec<Vec<String>> {
+    pub fn command_prefixes(&self) -> Vec<Vec<String>> {
         self.networks.iter().map(NodeNetwork::command_prefix).collect()
     }
 
@@ -178,7 +180,7 @@ impl Sandbox {
     ///
     /// # Errors
     /// Returns an error if a tool fails.
-    pub fn cut(&self, from: usize, to: usize) -> LoadResult<()> {
+    pub fn cut_link(&self, from: usize, to: usize) -> LoadResult<()> {
         self.networks[from].run(&["ip", "route", "add", "blackhole", &node_address(to).to_string()])
     }
 
@@ -186,7 +188,7 @@ impl Sandbox {
     ///
     /// # Errors
     /// Returns an error if a tool fails.
-    pub fn heal(&self, from: usize, to: usize) -> LoadResult<()> {
+    pub fn restore_link(&self, from: usize, to: usize) -> LoadResult<()> {
         self.networks[from].run(&["ip", "route", "del", "blackhole", &node_address(to).to_string()])
     }
 
@@ -194,14 +196,14 @@ impl Sandbox {
     ///
     /// # Errors
     /// Returns an error if the disk cannot be shrunk.
-    pub fn fill(&self) -> LoadResult<()> {
+    pub fn make_small_disk_full(&self) -> LoadResult<()> {
         let fill = || {
             let fault = |error: rustix::io::Errno| LoadError::DataDir {
                 path: SMALL_DISK_MOUNT_POINT.into(),
                 message: format!("cannot determine its free space: {error}"),
             };
             let disk = rustix::fs::statfs(SMALL_DISK_MOUNT_POINT).map_err(fault)?;
-            resize(&format!("nr_blocks={}", disk.f_blocks - disk.f_bfree))
+            resize_small_disk(&format!("nr_blocks={}", disk.f_blocks - disk.f_bfree))
         };
         (1..FILL_ATTEMPTS_MAX).find_map(|_| fill().ok()).map_or_else(fill, Ok)
     }
@@ -211,10 +213,10 @@ impl Sandbox {
     /// # Errors
     /// Returns an error if the disk cannot be enlarged.
     pub fn restore_disk(&self) -> LoadResult<()> {
-        resize(SMALL_DISK_SIZE_OPTION)
+        resize_small_disk(SMALL_DISK_SIZE_OPTION)
     }
 }
 
-fn resize(size: &str) -> LoadResult<()> {
+fn resize_small_disk(size: &str) -> LoadResult<()> {
     run_tool(Command::new("mount").args(["-o", &format!("remount,{size}"), SMALL_DISK_MOUNT_POINT]))
 }

@@ -1,6 +1,6 @@
 //! Verifies a loan workload by totalling the acknowledged operations for each borrower and for the product.
 
-use super::{BorrowerCommands, BorrowerRange, Borrowers, PRODUCT, stream::BorrowerAction};
+use super::{BorrowerCommands, BorrowerRange, Borrowers, PRODUCT_ID, stream::BorrowerAction};
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::rejections::RejectionCounts;
@@ -19,7 +19,7 @@ struct ExpectedBalances {
 
 /// The totals of all acknowledged operations.
 #[derive(Clone, Debug)]
-pub struct Expected {
+pub struct ExpectedLoanTotals {
     borrowers: Borrowers,
     sums: Vec<ExpectedBalances>,
     /// Employers and shops, by account number.
@@ -30,16 +30,16 @@ pub struct Expected {
     interest: u128,
 }
 
-fn index(number: u64) -> usize {
+fn borrower_index(number: u64) -> usize {
     usize::try_from(number).expect("a borrower's number fits in usize")
 }
 
-impl Expected {
+impl ExpectedLoanTotals {
     /// Creates empty totals.
     pub fn new(borrowers: Borrowers) -> Self {
         Self {
             borrowers,
-            sums: vec![ExpectedBalances::default(); index(borrowers.count)],
+            sums: vec![ExpectedBalances::default(); borrower_index(borrowers.count)],
             counterparties: BTreeMap::new(),
             principal: 0,
             interest: 0,
@@ -47,10 +47,10 @@ impl Expected {
     }
 
     /// Adds the acknowledged operations of all commands in a stream.
-    pub fn add(&mut self, commands: &BorrowerCommands, outcomes: &RejectionCounts) {
-        for batch in 0..commands.batches() {
+    pub fn add_commands(&mut self, commands: &BorrowerCommands, outcomes: &RejectionCounts) {
+        for batch in 0..commands.batch_count() {
             let mut rejected = outcomes.rejected_indices(batch).peekable();
-            for (index, number) in (0u32..).zip(commands.numbers(batch)) {
+            for (index, number) in (0u32..).zip(commands.borrower_numbers(batch)) {
                 if rejected.next_if_eq(&index).is_none() {
                     self.add_action(commands, number);
                 }
@@ -59,7 +59,7 @@ impl Expected {
     }
 
     /// Adds an action by all borrowers, assuming that none was rejected.
-    pub fn add_all(&mut self, action: BorrowerAction) {
+    pub fn add_for_all_borrowers(&mut self, action: BorrowerAction) {
         let (borrowers, range) = (self.borrowers, BorrowerRange::all(&self.borrowers));
         let commands = BorrowerCommands {
             borrowers,
@@ -73,45 +73,45 @@ impl Expected {
     }
 
     fn add_action(&mut self, commands: &BorrowerCommands, number: u64) {
-        let amount = commands.amount(number);
+        let amount = commands.transfer_amount(number);
         match commands.action {
             BorrowerAction::Disburse { .. } => {
-                self.sums[index(number)].credits += amount;
+                self.sums[borrower_index(number)].credits += amount;
                 self.principal += u128::from(amount);
             }
             BorrowerAction::Spend | BorrowerAction::Shop => {
-                self.sums[index(number)].debits += amount;
+                self.sums[borrower_index(number)].debits += amount;
                 self.counterparties
-                    .entry(commands.counterparties.0 + commands.counterparty(number))
+                    .entry(commands.counterparties.0 + commands.counterparty_index(number))
                     .or_default()
                     .credits += amount;
             }
             BorrowerAction::Earn => {
-                self.sums[index(number)].credits += amount;
+                self.sums[borrower_index(number)].credits += amount;
                 self.counterparties
-                    .entry(commands.counterparties.0 + commands.counterparty(number))
+                    .entry(commands.counterparties.0 + commands.counterparty_index(number))
                     .or_default()
                     .debits += amount;
             }
-            BorrowerAction::Repay => self.repay(number),
+            BorrowerAction::Repay => self.record_first_repayment(number),
         }
     }
 
     /// Records that end-of-day processing collected the first instalment of each of a day's loans whose
     /// account had funds.
-    pub fn collect(&mut self, day: u64) {
-        let numbers = (day..self.borrowers.count).step_by(index(super::DUE_DAYS));
+    pub fn add_collected_instalments(&mut self, day: u64) {
+        let numbers = (day..self.borrowers.count).step_by(borrower_index(super::DUE_DAYS));
         for number in numbers {
-            let ExpectedBalances { debits, credits } = self.sums[index(number)];
+            let ExpectedBalances { debits, credits } = self.sums[borrower_index(number)];
             if credits > debits {
-                self.repay(number);
+                self.record_first_repayment(number);
             }
         }
     }
 
-    fn repay(&mut self, number: u64) {
-        let first = self.borrowers.terms(number).first_instalment();
-        self.sums[index(number)].debits += first.total();
+    fn record_first_repayment(&mut self, number: u64) {
+        let first = self.borrowers.first_loan_terms(number).first_instalment();
+        self.sums[borrower_index(number)].debits += first.total();
         self.principal -= u128::from(first.principal);
         self.interest += u128::from(first.interest);
     }
@@ -121,7 +121,7 @@ impl Expected {
     ///
     /// # Errors
     /// Returns an error if the ledger fails.
-    pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
+    pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
         for (chunk_index, sums) in (0u64..).zip(self.sums.chunks(fen_ledger::EVENTS_MAX)) {
             let first = chunk_index * fen_ledger::EVENTS_MAX as u64;
@@ -129,7 +129,7 @@ impl Expected {
             let ids: Vec<AccountId> =
                 numbers.clone().map(|number| self.borrowers.account_id(number)).collect();
             for ((number, sums), found) in numbers.zip(sums).zip(target.accounts(&ids)?) {
-                mismatches.extend(mismatch(&format!("borrower {number}"), *sums, found));
+                mismatches.extend(describe_mismatch(&format!("borrower {number}"), *sums, found));
             }
         }
         let counterparties: Vec<AccountId> =
@@ -137,11 +137,11 @@ impl Expected {
         let found = counterparties.chunks(fen_ledger::EVENTS_MAX).map(|ids| target.accounts(ids));
         let found = found.collect::<LoadResult<Vec<_>>>()?;
         for ((number, sums), found) in self.counterparties.iter().zip(found.into_iter().flatten()) {
-            mismatches.extend(mismatch(&format!("employer or shop {number}"), *sums, found));
+            mismatches.extend(describe_mismatch(&format!("employer or shop {number}"), *sums, found));
         }
-        let role = |role| control_account(PRODUCT, role);
+        let role = |role| control_account(PRODUCT_ID, role);
         let control = target.accounts(&[role(Role::Principal)])?;
-        let actual = control[0].map_or(0, |account| net(&account));
+        let actual = control[0].map_or(0, |account| net_debit_balance(&account));
         if actual != i128::try_from(self.principal).unwrap_or(i128::MAX) {
             mismatches.push(format!(
                 "the product's principal balance is {actual} fen, but the responses total {}",
@@ -159,12 +159,12 @@ impl Expected {
 }
 
 /// Returns debits minus credits.
-fn net(account: &Account) -> i128 {
+fn net_debit_balance(account: &Account) -> i128 {
     let signed = |amount: fen_ledger::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(account.debits_posted) - signed(account.credits_posted)
 }
 
-fn mismatch(owner: &str, sums: ExpectedBalances, found: Option<Account>) -> Option<String> {
+fn describe_mismatch(owner: &str, sums: ExpectedBalances, found: Option<Account>) -> Option<String> {
     let Some(account) = found else { return Some(format!("{owner} has no account")) };
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
     let is_match = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);

@@ -1,9 +1,9 @@
 //! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
-use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DUE_DAYS, PRODUCT, rate};
+use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DUE_DAYS, PRODUCT_ID, interest_rate};
 use crate::error::{LoadError, LoadResult};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
-use crate::workload::{Random, YUAN, account_id};
+use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::status::LoanStatus;
@@ -13,7 +13,7 @@ use fen_ledger::{
 };
 
 /// The amount of a salary, in fen.
-const SALARY: u64 = 500_000;
+const SALARY_AMOUNT: u64 = 500_000;
 
 /// Maximum amount of a purchase, in fen. Ten times this is less than what remains of the smallest loan after
 /// its first instalment, so a borrower who shops always has funds on the due date.
@@ -38,7 +38,7 @@ pub enum BorrowerAction {
 }
 
 impl BorrowerAction {
-    const fn number(self) -> u128 {
+    const fn action_number(self) -> u128 {
         match self {
             Self::Disburse { .. } => 1,
             Self::Repay => 2,
@@ -82,7 +82,7 @@ impl BorrowerRange {
     }
 
     /// Selects the borrowers whose first loan is disbursed on the given zero-based day of March.
-    pub const fn of_day(borrowers: &Borrowers, day: u64) -> Self {
+    pub const fn disbursed_on_day(borrowers: &Borrowers, day: u64) -> Self {
         Self { first: day, step: DUE_DAYS, count: borrowers.count_on_day(day) }
     }
 }
@@ -106,12 +106,12 @@ pub struct BorrowerCommands {
 
 impl BorrowerCommands {
     /// Returns the number of commands.
-    pub fn batches(&self) -> u64 {
+    pub fn batch_count(&self) -> u64 {
         self.range.count.div_ceil(u64::from(self.batch))
     }
 
     /// Returns the borrower numbers of a command, in event order.
-    pub fn numbers(&self, batch: u64) -> impl Iterator<Item = u64> + use<> {
+    pub fn borrower_numbers(&self, batch: u64) -> impl Iterator<Item = u64> + use<> {
         let size = u64::from(self.batch);
         let indexes = (batch * size)..((batch + 1) * size).min(self.range.count);
         let (BorrowerRange { first, step, .. }, borrower_count, action) =
@@ -122,56 +122,62 @@ impl BorrowerCommands {
 
     fn event_id(&self, number: u64) -> u128 {
         let day = u128::from(self.business_date.get().unsigned_abs());
-        (self.action.number() << 96) | (day << 64) | u128::from(self.borrowers.base + number + 1)
+        (self.action.action_number() << 96) | (day << 64) | u128::from(self.borrowers.base + number + 1)
     }
 
     /// Returns the index of a transfer's employer or shop among the counterparties.
-    pub fn counterparty(&self, number: u64) -> u64 {
+    pub fn counterparty_index(&self, number: u64) -> u64 {
         let (_, count) = self.counterparties;
         match self.action {
             BorrowerAction::Earn => number % count,
             // Half of all purchases go to a tenth of the shops.
             BorrowerAction::Shop => {
-                let mut random = self.random(number);
+                let mut random = self.borrower_rng(number);
                 let hot_count = (count / 10).max(1);
-                if random.below(2) == 0 { random.below(hot_count) } else { random.below(count) }
+                if random.next_below(2) == 0 {
+                    random.next_below(hot_count)
+                } else {
+                    random.next_below(count)
+                }
             }
             BorrowerAction::Spend | BorrowerAction::Disburse { .. } | BorrowerAction::Repay => 0,
         }
     }
 
-    fn random(&self, number: u64) -> Random {
+    fn borrower_rng(&self, number: u64) -> WorkloadRng {
         let day = u64::from(self.business_date.get().unsigned_abs());
-        Random::for_batch(self.borrowers.seed ^ (day << 40), number)
+        WorkloadRng::for_batch(self.borrowers.seed ^ (day << 40), number)
     }
 
     /// Returns the amount of a transfer, in fen.
-    pub fn amount(&self, number: u64) -> u64 {
+    pub fn transfer_amount(&self, number: u64) -> u64 {
         match self.action {
-            BorrowerAction::Earn => SALARY,
+            BorrowerAction::Earn => SALARY_AMOUNT,
             BorrowerAction::Shop => {
-                let mut random = self.random(number);
+                let mut random = self.borrower_rng(number);
                 random.next_u64();
-                1 + random.below(PURCHASE_MAX)
+                1 + random.next_below(PURCHASE_MAX)
             }
-            BorrowerAction::Disburse { round } => self.borrowers.terms_of(number, round).principal,
-            BorrowerAction::Spend => self.borrowers.terms(number).principal,
-            BorrowerAction::Repay => self.borrowers.terms(number).first_instalment().total(),
+            BorrowerAction::Disburse { round } => {
+                self.borrowers.loan_terms_for_round(number, round).principal
+            }
+            BorrowerAction::Spend => self.borrowers.first_loan_terms(number).principal,
+            BorrowerAction::Repay => self.borrowers.first_loan_terms(number).first_instalment().total(),
         }
     }
 
     fn loan_operation(&self, number: u64) -> LoanOrder {
-        let amount = Amount::new(u128::from(self.amount(number)));
+        let amount = Amount::new(u128::from(self.transfer_amount(number)));
         let (round, action) = match self.action {
             BorrowerAction::Disburse { round } => {
-                let terms = self.borrowers.terms_of(number, round);
+                let terms = self.borrowers.loan_terms_for_round(number, round);
                 let opening = Opening {
-                    product_id: PRODUCT,
+                    product_id: PRODUCT_ID,
                     account_id: self.borrowers.account_id(number),
                     amount,
                     terms: SpecifiedTerms {
                         periods: Some(terms.periods),
-                        rate: Some(rate(terms)),
+                        rate: Some(interest_rate(terms)),
                         ..SpecifiedTerms::default()
                     },
                     ..Opening::default()
@@ -186,16 +192,16 @@ impl BorrowerCommands {
         LoanOrder { id: self.event_id(number), loan_id, effective_on: self.business_date, act: action }
     }
 
-    fn transfer(&self, number: u64) -> Transfer {
+    fn build_transfer(&self, number: u64) -> Transfer {
         let borrower = self.borrowers.account_id(number);
-        let counterparty = account_id(self.counterparties.0 + self.counterparty(number));
+        let counterparty = account_id(self.counterparties.0 + self.counterparty_index(number));
         let earns = self.action == BorrowerAction::Earn;
         Transfer {
             id: TransferId::new(self.event_id(number)),
             debit_account_id: if earns { counterparty } else { borrower },
             credit_account_id: if earns { borrower } else { counterparty },
-            amount: Amount::new(u128::from(self.amount(number))),
-            ledger: YUAN,
+            amount: Amount::new(u128::from(self.transfer_amount(number))),
+            ledger: CNY_LEDGER,
             code: DEPOSIT_ACCOUNT_CODE,
             ..Transfer::default()
         }
@@ -204,9 +210,9 @@ impl BorrowerCommands {
 
 impl CommandStream for BorrowerCommands {
     fn body(&self, batch: u64) -> Body {
-        let numbers = self.numbers(batch);
+        let numbers = self.borrower_numbers(batch);
         if !self.action.is_loan_command() {
-            return Body::Transfers(numbers.map(|number| self.transfer(number)).collect());
+            return Body::Transfers(numbers.map(|number| self.build_transfer(number)).collect());
         }
         let operations = numbers.map(|number| self.loan_operation(number)).collect();
         Body::Loans(LoanCommand::Orders(operations).encode())

@@ -10,7 +10,7 @@ use super::pace::{PacedResult, SendSchedule};
 use super::plan::ScalePlan;
 use super::report::{FixedRateWindow, NodeCost};
 use crate::error::LoadResult;
-use crate::measure::{ratio, to_f64};
+use crate::measure::{ratio_or_zero, to_f64};
 use std::time::Duration;
 
 /// The lower rate, as a fraction of the higher one.
@@ -30,7 +30,7 @@ struct RateSample {
 }
 
 /// Sends a load at two rates and returns the busiest node's cost.
-pub(super) fn measure(
+pub(super) fn measure_node_cost(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
     send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
@@ -38,20 +38,20 @@ pub(super) fn measure(
     let mut sample = |rate: f64| -> LoadResult<RateSample> {
         // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
         // messages are the same in both windows and cancel out.
-        let before = counters::scrape(cluster)?;
-        let window = counters::meter(cluster, || {
-            let result = send(SendSchedule::of(rate, plan.duration, LATENCY_MAX))?;
+        let before = counters::scrape_node_counters(cluster)?;
+        let window = counters::meter_load(cluster, || {
+            let result = send(SendSchedule::at_rate(rate, plan.duration, LATENCY_MAX))?;
             std::thread::sleep(DRAIN_TIME);
             Ok(result)
         })?;
-        Ok(RateSample::of(&window, &before, &counters::scrape(cluster)?))
+        Ok(RateSample::from_window(&window, &before, &counters::scrape_node_counters(cluster)?))
     };
     let low = sample(plan.rate * LOWER_RATE_FRACTION)?;
-    Ok(fit(&low, &sample(plan.rate)?))
+    Ok(fit_node_cost(&low, &sample(plan.rate)?))
 }
 
 impl RateSample {
-    fn of(window: &MeteredWindow, before: &[[f64; 3]], after: &[[f64; 3]]) -> Self {
+    fn from_window(window: &MeteredWindow, before: &[[f64; 3]], after: &[[f64; 3]]) -> Self {
         let MeteredWindow { result, seconds, node_cpu, generator_cpu } = window;
         let usage = |(node, cpu): (usize, &f64)| {
             let counted = |metric: usize| after[node][metric] - before[node][metric];
@@ -61,8 +61,8 @@ impl RateSample {
         let summary = FixedRateWindow {
             operations: result.operations,
             seconds: *seconds,
-            per_second: ratio(operations, seconds - DRAIN_TIME.as_secs_f64()),
-            p99_ms: result.timing.latency().p99,
+            per_second: ratio_or_zero(operations, seconds - DRAIN_TIME.as_secs_f64()),
+            p99_ms: result.timing.latency_percentiles().p99,
             overloaded: result.was_abandoned || result.fell_behind,
             cpus_used: (node_cpu.iter().sum::<f64>() + generator_cpu) / seconds,
         };
@@ -71,9 +71,9 @@ impl RateSample {
     }
 }
 
-fn fit(low: &RateSample, high: &RateSample) -> NodeCost {
+fn fit_node_cost(low: &RateSample, high: &RateSample) -> NodeCost {
     let cost = |node: usize, metric: usize| {
-        ratio(high.nodes[node][metric] - low.nodes[node][metric], high.shard_rate - low.shard_rate)
+        ratio_or_zero(high.nodes[node][metric] - low.nodes[node][metric], high.shard_rate - low.shard_rate)
     };
     let nodes = 0..high.nodes.len();
     let busiest = nodes.clone().max_by(|one, other| cost(*one, 0).total_cmp(&cost(*other, 0))).unwrap_or(0);
@@ -82,7 +82,7 @@ fn fit(low: &RateSample, high: &RateSample) -> NodeCost {
     NodeCost {
         busiest_node: busiest + 1,
         cpu_us: node_cpu_us[busiest],
-        cpu_us_with_idle: ratio(high.nodes[busiest][0], high.shard_rate) * 1e6,
+        cpu_us_with_idle: ratio_or_zero(high.nodes[busiest][0], high.shard_rate) * 1e6,
         bytes: cost(busiest, 1),
         messages: cost(busiest, 2),
         flushes: cost(busiest, 3),
@@ -113,7 +113,7 @@ mod tests {
                 ],
             ],
         };
-        let cost = fit(&sample(1_000.0), &sample(4_000.0));
+        let cost = fit_node_cost(&sample(1_000.0), &sample(4_000.0));
         assert_eq!(cost.busiest_node, 2);
         let actual = [
             cost.cpu_us,

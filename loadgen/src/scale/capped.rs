@@ -11,7 +11,7 @@ use super::plan::ScalePlan;
 use super::quota::CpuQuota;
 use super::report::{CappedRate, CappedTrial};
 use crate::error::LoadResult;
-use crate::measure::{ratio, to_f64};
+use crate::measure::{ratio_or_zero, to_f64};
 use std::time::Duration;
 
 /// The search ends when the lowest failed rate is within this factor of the highest passed rate.
@@ -29,20 +29,21 @@ const QUIET_POLLS_MAX: usize = 30;
 const QUIET_QUOTA_FRACTION: f64 = 0.6;
 
 /// Caps the nodes, searches for the highest rate, and lifts the cap.
-pub(super) fn measure(
+pub(super) fn measure_capped_rate(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
     send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
 ) -> LoadResult<CappedRate> {
     let quota = CpuQuota::apply(&cluster.processes.process_ids(), plan.quota_percent, plan.cap)?;
-    let (terms, mut trials) = (cluster.terms()?, Vec::new());
+    let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
     while let Some(rate) = next_rate(plan.rate, &trials) {
         wait_until_quiet(plan, cluster)?;
-        let window = counters::meter(cluster, || send(SendSchedule::of(rate, plan.duration, plan.p99_max)))?;
-        let p99_ms = window.result.timing.latency().p99;
+        let window =
+            counters::meter_load(cluster, || send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max)))?;
+        let p99_ms = window.result.timing.latency_percentiles().p99;
         trials.push(CappedTrial {
             commands_per_second: rate,
-            per_second: ratio(to_f64(window.result.operations), window.seconds),
+            per_second: ratio_or_zero(to_f64(window.result.operations), window.seconds),
             p99_ms,
             passed: !window.result.was_abandoned && p99_ms <= plan.p99_max.as_secs_f64() * 1e3,
             busiest_node_cpu_percent: window.node_cpu.iter().copied().fold(0.0, f64::max) / window.seconds
@@ -50,20 +51,20 @@ pub(super) fn measure(
             cpus_used: (window.node_cpu.iter().sum::<f64>() + window.generator_cpu) / window.seconds,
         });
         // An election fails the run, so further trials would be wasted.
-        if cluster.terms()? != terms {
+        if cluster.raft_terms()? != terms {
             break;
         }
     }
     let passed = trials.iter().filter(|trial| trial.passed);
     let best = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
-    Ok(CappedRate { mechanism: quota.mechanism().to_owned(), best, trials })
+    Ok(CappedRate { mechanism: quota.mechanism_name().to_owned(), best, trials })
 }
 
 /// Waits until followers have caught up and sealing and index merges have ended.
 fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> {
     let share_max = f64::from(plan.quota_percent) / 100.0 * QUIET_QUOTA_FRACTION;
     for _poll in 0..QUIET_POLLS_MAX {
-        let window = counters::meter(cluster, || {
+        let window = counters::meter_load(cluster, || {
             std::thread::sleep(QUIET_INTERVAL);
             Ok(PacedResult::default())
         })?;
@@ -97,7 +98,7 @@ mod tests {
     use super::*;
 
     /// Returns the highest rate that passes on a system with this capacity.
-    fn search(capacity: f64) -> Option<f64> {
+    fn search_highest_rate(capacity: f64) -> Option<f64> {
         let mut trials = Vec::new();
         while let Some(rate) = next_rate(4.0, &trials) {
             trials.push(CappedTrial {
@@ -112,10 +113,10 @@ mod tests {
     #[test]
     fn search_ends_within_a_tenth_of_the_capacity() {
         for capacity in [0.6, 3.9, 4.0, 5.0, 100.0] {
-            let found = search(capacity).unwrap();
+            let found = search_highest_rate(capacity).unwrap();
             assert!(found <= capacity && found * 1.1 > capacity, "{found} for {capacity}");
         }
-        assert_eq!(search(0.0), None);
-        assert!(search(f64::INFINITY).is_some());
+        assert_eq!(search_highest_rate(0.0), None);
+        assert!(search_highest_rate(f64::INFINITY).is_some());
     }
 }

@@ -15,7 +15,7 @@ const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The metrics for bytes sent to peers, frames sent to peers and durable log writes.
-const METRICS: [&str; 3] =
+const COUNTER_METRIC_NAMES: [&str; 3] =
     ["fen_peer_sent_bytes_total", "fen_peer_sent_frames_total", "fen_log_write_seconds_count"];
 
 /// A process's CPU time at one point in time.
@@ -26,7 +26,7 @@ struct CpuSample {
 }
 
 impl CpuSample {
-    fn of(process: u32) -> Self {
+    fn read_for_process(process: u32) -> Self {
         let tasks = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
         let threads = tasks.filter_map(|task| {
             let text = std::fs::read_to_string(task.path().join("schedstat")).ok()?;
@@ -37,7 +37,7 @@ impl CpuSample {
 
     /// Returns the CPU time since an earlier sample. The sum over threads is exact unless one has exited, and
     /// the process total is complete but coarse, so the better of the two lower bounds is used.
-    fn since(&self, earlier: &Self) -> Duration {
+    fn cpu_time_since(&self, earlier: &Self) -> Duration {
         let used =
             |(thread, now): (&OsString, &u64)| now.saturating_sub(*earlier.threads.get(thread).unwrap_or(&0));
         let threads = Duration::from_nanos(self.threads.iter().map(used).sum());
@@ -56,33 +56,37 @@ pub(super) struct MeteredWindow {
 }
 
 /// Runs a load and measures its duration and CPU time.
-pub(super) fn meter(
+pub(super) fn meter_load(
     cluster: &ScaleCluster,
     load: impl FnOnce() -> LoadResult<PacedResult>,
 ) -> LoadResult<MeteredWindow> {
-    let sample = || cluster.processes.process_ids().into_iter().map(CpuSample::of).collect::<Vec<_>>();
+    let sample =
+        || cluster.processes.process_ids().into_iter().map(CpuSample::read_for_process).collect::<Vec<_>>();
     let (before, generator_before, started) = (sample(), process_cpu(), Instant::now());
     let result = load()?;
     let seconds = started.elapsed().as_secs_f64();
     let generator_cpu = process_cpu().saturating_sub(generator_before).as_secs_f64();
-    let node_cpu =
-        sample().iter().zip(&before).map(|(after, before)| after.since(before).as_secs_f64()).collect();
+    let node_cpu = sample()
+        .iter()
+        .zip(&before)
+        .map(|(after, before)| after.cpu_time_since(before).as_secs_f64())
+        .collect();
     Ok(MeteredWindow { result, seconds, node_cpu, generator_cpu })
 }
 
 /// Returns each node's bytes sent, frames sent and log flushes since it started.
-pub(super) fn scrape(cluster: &ScaleCluster) -> LoadResult<Vec<[f64; 3]>> {
+pub(super) fn scrape_node_counters(cluster: &ScaleCluster) -> LoadResult<Vec<[f64; 3]>> {
     let node = |index| {
-        let address = cluster.processes.node(index).3;
+        let address = cluster.processes.node_details(index).3;
         let error = |reason: String| LoadError::Process(format!("metrics of node {address}: {reason}"));
         let page = metrics_page(address).map_err(|reason| error(reason.to_string()))?;
         let mut values = [0.0; 3];
-        for (value, name) in values.iter_mut().zip(METRICS) {
-            *value = metric(&page, name).ok_or_else(|| error(format!("{name} is missing")))?;
+        for (value, name) in values.iter_mut().zip(COUNTER_METRIC_NAMES) {
+            *value = parse_metric_value(&page, name).ok_or_else(|| error(format!("{name} is missing")))?;
         }
         Ok(values)
     };
-    (0..cluster.processes.size()).map(node).collect()
+    (0..cluster.processes.node_count()).map(node).collect()
 }
 
 fn metrics_page(address: SocketAddr) -> io::Result<String> {
@@ -97,7 +101,7 @@ fn metrics_page(address: SocketAddr) -> io::Result<String> {
 }
 
 /// Returns the value of a metric that has no labels.
-fn metric(page: &str, name: &str) -> Option<f64> {
+fn parse_metric_value(page: &str, name: &str) -> Option<f64> {
     page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
 }
 
@@ -112,7 +116,10 @@ mod tests {
             threads: threads.iter().map(|(id, ms)| (OsString::from(id), ms * 1_000_000)).collect(),
         };
         let before = sample(100, &[("1", 60), ("2", 43)]);
-        assert_eq!(sample(110, &[("1", 65), ("2", 44), ("3", 1)]).since(&before), Duration::from_millis(7));
-        assert_eq!(sample(600, &[("1", 65)]).since(&before), Duration::from_millis(480));
+        assert_eq!(
+            sample(110, &[("1", 65), ("2", 44), ("3", 1)]).cpu_time_since(&before),
+            Duration::from_millis(7)
+        );
+        assert_eq!(sample(600, &[("1", 65)]).cpu_time_since(&before), Duration::from_millis(480));
     }
 }

@@ -10,7 +10,9 @@ use super::plan::{ScalePlan, ScaleWorkload};
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::target::Target as _;
-use crate::workload::{AMOUNT_MAX, Random, YUAN, fill_account, fill_transfer, initial_shard, uuid_v7};
+use crate::workload::{
+    AMOUNT_MAX, CNY_LEDGER, WorkloadRng, fill_account, fill_transfer, initial_shard, uuid_v7,
+};
 use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
 use std::collections::BTreeMap;
 
@@ -31,7 +33,7 @@ pub(super) struct ShardLoad<'a> {
     /// The accounts, by shard index.
     pub(super) accounts: Vec<Vec<TalliedAccount>>,
     pub(super) batch: u32,
-    pub(super) random: Random,
+    pub(super) random: WorkloadRng,
     /// The number of ids issued.
     pub(super) sequence: u64,
     /// The business date, in days since the first.
@@ -64,16 +66,20 @@ impl<'a> ShardLoad<'a> {
             cluster,
             accounts: accounts_by_shard(cluster.size(), count),
             batch: plan.batch,
-            random: Random::for_batch(plan.seed, 0),
+            random: WorkloadRng::for_batch(plan.seed, 0),
             sequence: 0,
             today: 0,
             failures: BTreeMap::new(),
         };
         for first in (0..count).step_by(EVENTS_MAX) {
-            load.send(SendSchedule::once(), &mut |load, shard, _| {
+            load.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
                 let accounts = load.accounts[shard][first..].iter().take(EVENTS_MAX).map(|account| {
-                    let plain =
-                        Account { id: account.id, ledger: YUAN, code: Code::new(1), ..Account::default() };
+                    let plain = Account {
+                        id: account.id,
+                        ledger: CNY_LEDGER,
+                        code: Code::new(1),
+                        ..Account::default()
+                    };
                     fill_account(plain, &mut load.random)
                 });
                 ShardCommand::Accounts(accounts.collect())
@@ -97,11 +103,11 @@ impl<'a> ShardLoad<'a> {
 
     /// Returns a random index below `bound`.
     pub(super) fn index_below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.random.below(bound as u64)).unwrap_or(0)
+        usize::try_from(self.random.next_below(bound as u64)).unwrap_or(0)
     }
 
     /// Builds a transfer with filled user data and adds it to the expected balances.
-    pub(super) fn transfer(
+    pub(super) fn build_tallied_transfer(
         &mut self,
         debit: ShardAndAccount,
         credit: ShardAndAccount,
@@ -115,7 +121,7 @@ impl<'a> ShardLoad<'a> {
             debit_account_id: self.accounts[debit.0][debit.1].id,
             credit_account_id: self.accounts[credit.0][credit.1].id,
             amount: Amount::new(u128::from(amount)),
-            ledger: YUAN,
+            ledger: CNY_LEDGER,
             ..Transfer::default()
         };
         fill_transfer(plain, &mut self.random)
@@ -130,8 +136,8 @@ impl<'a> ShardLoad<'a> {
             ScaleWorkload::CrossShard => ((shard + 1 + self.index_below(shards - 1)) % shards, payee),
             ScaleWorkload::HotMerchant => (0, 0),
         };
-        let amount = 1 + self.random.below(AMOUNT_MAX);
-        self.transfer((shard, payer), credit, amount)
+        let amount = 1 + self.random.next_below(AMOUNT_MAX);
+        self.build_tallied_transfer((shard, payer), credit, amount)
     }
 
     /// Sends one window of a transfer workload.
@@ -155,7 +161,9 @@ impl<'a> ShardLoad<'a> {
             for chunk in accounts.chunks(EVENTS_MAX) {
                 let ids: Vec<AccountId> = chunk.iter().map(|account| account.id).collect();
                 let mut found = self.cluster.admin.block_on(client.lookup_accounts(&ids))?.into_iter();
-                faults.extend(chunk.iter().filter_map(|expected| expected.mismatch(found.next().flatten())));
+                faults.extend(
+                    chunk.iter().filter_map(|expected| expected.describe_mismatch(found.next().flatten())),
+                );
             }
         }
         let mut faults = truncate_errors(faults);
@@ -165,7 +173,7 @@ impl<'a> ShardLoad<'a> {
 }
 
 impl TalliedAccount {
-    fn mismatch(&self, found: Option<Account>) -> Option<String> {
+    fn describe_mismatch(&self, found: Option<Account>) -> Option<String> {
         let Self { id, debits, credits } = *self;
         let Some(found) = found else { return Some(format!("account {} does not exist", id.get())) };
         let actual = [found.debits_posted, found.credits_posted, found.debits_pending, found.credits_pending];
@@ -200,11 +208,11 @@ mod tests {
     fn wrong_pending_and_missing_balances_are_detected() {
         let expected = TalliedAccount { id: AccountId::new(1), debits: 5, credits: 0 };
         let correct = Account { debits_posted: Amount::new(5), ..Account::default() };
-        assert_eq!(expected.mismatch(Some(correct)), None);
+        assert_eq!(expected.describe_mismatch(Some(correct)), None);
         for wrong in
             [None, Some(Account::default()), Some(Account { credits_pending: Amount::new(1), ..correct })]
         {
-            assert!(expected.mismatch(wrong).is_some());
+            assert!(expected.describe_mismatch(wrong).is_some());
         }
     }
 }

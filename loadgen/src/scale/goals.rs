@@ -20,7 +20,7 @@ enum GoalBound {
     Below,
 }
 
-fn goal(name: String, times: Option<f64>, bound: GoalBound, target: f64) -> ScaleGoal {
+fn evaluate_goal(name: String, times: Option<f64>, bound: GoalBound, target: f64) -> ScaleGoal {
     let (bound, met) = match bound {
         GoalBound::AtMost => ("at most", times.is_some_and(|times| times <= target)),
         GoalBound::AtLeast => ("at least", times.is_some_and(|times| times >= target)),
@@ -37,11 +37,11 @@ fn positive_ratio(value: f64, base: f64) -> Option<f64> {
 }
 
 /// Completes a report whose runs have ended. If it is not verified, removes all measurements instead.
-pub(super) fn conclude(plan: &ScalePlan, report: &mut ScaleReport) {
+pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) {
     let Some(first) = report.runs.first().cloned() else { return };
     for run in &mut report.runs {
         if report.verified {
-            summarize(run, &first);
+            summarize_run(run, &first);
         } else {
             *run = ScaleRun { nodes: run.nodes, shards: run.shards, ..ScaleRun::default() };
         }
@@ -57,13 +57,13 @@ pub(super) fn conclude(plan: &ScalePlan, report: &mut ScaleReport) {
         if let Some((large, small)) = last.accounting.as_ref().zip(first.accounting.as_ref()) {
             let (large, small) = (large.sustained_cpu_us(), small.sustained_cpu_us());
             let name = format!("busiest node's CPU per operation, {sizes}");
-            report.goals.push(goal(name, positive_ratio(large, small), cpu_bound, CPU_GROWTH_MAX));
+            report.goals.push(evaluate_goal(name, positive_ratio(large, small), cpu_bound, CPU_GROWTH_MAX));
             report.efficiency = positive_ratio(small, large);
         }
         if let Some((large, small)) = last.capped_per_second().zip(first.capped_per_second()) {
             let (name, growth) = (format!("capped throughput, {sizes}"), positive_ratio(large, small));
             let linear = f64::from(last.nodes) / f64::from(first.nodes);
-            report.goals.push(goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
+            report.goals.push(evaluate_goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
             report.efficiency = growth.map(|growth| growth / linear);
         }
     }
@@ -71,12 +71,12 @@ pub(super) fn conclude(plan: &ScalePlan, report: &mut ScaleReport) {
         if let Some((cross_shard, local)) = run.accounting.as_ref().zip(run.local_accounting.as_ref()) {
             let name = format!("CPU of a cross-shard transfer against a local one, {} nodes", run.nodes);
             let cost = positive_ratio(cross_shard.sustained_cpu_us(), local.sustained_cpu_us());
-            report.goals.push(goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
+            report.goals.push(evaluate_goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
         }
     }
 }
 
-fn summarize(run: &mut ScaleRun, first: &ScaleRun) {
+fn summarize_run(run: &mut ScaleRun, first: &ScaleRun) {
     if let Some(cost) = &run.accounting {
         let [_, higher] = cost.rates;
         (run.per_second, run.p99_ms) = (Some(higher.per_second), Some(higher.p99_ms));
@@ -96,7 +96,12 @@ mod tests {
     use super::*;
 
     /// Concludes runs on 3 and 24 nodes, where 3 nodes cost 8 us per operation and reach 1,000 per second.
-    fn concluded(workload: ScaleWorkload, cpu_us: f64, per_second: f64, verified: bool) -> ScaleReport {
+    fn sample_finalized_report(
+        workload: ScaleWorkload,
+        cpu_us: f64,
+        per_second: f64,
+        verified: bool,
+    ) -> ScaleReport {
         let run = |nodes, cpu_us, per_second| {
             let best = Some(CappedTrial { per_second, ..CappedTrial::default() });
             let capped = Some(CappedRate { best, ..CappedRate::default() });
@@ -105,40 +110,46 @@ mod tests {
         };
         let runs = vec![run(3, 8.0, 1_000.0), run(24, cpu_us, per_second)];
         let mut report = ScaleReport { verified, runs, ..ScaleReport::default() };
-        conclude(&ScalePlan::of(workload, vec![3, 24]), &mut report);
+        finalize_scale_report(&ScalePlan::for_workload(workload, vec![3, 24]), &mut report);
         report
     }
 
-    fn outcomes(workload: ScaleWorkload, cpu_us: f64, per_second: f64) -> Vec<bool> {
-        concluded(workload, cpu_us, per_second, true).goals.iter().map(|goal| goal.met).collect()
+    fn goals_met(workload: ScaleWorkload, cpu_us: f64, per_second: f64) -> Vec<bool> {
+        sample_finalized_report(workload, cpu_us, per_second, true)
+            .goals
+            .iter()
+            .map(|goal| goal.met)
+            .collect()
     }
 
     #[test]
     fn goals_are_met_or_missed() {
-        assert_eq!(outcomes(ScaleWorkload::Transfers, 10.0, 6_401.0), [true, true]);
-        assert_eq!(outcomes(ScaleWorkload::Transfers, 10.1, 6_399.0), [false, false]);
-        assert_eq!(outcomes(ScaleWorkload::Transfers, -1.0, 0.0), [false, false]);
-        assert_eq!(outcomes(ScaleWorkload::HotMerchant, 40.0, 1_100.0), [true, true]);
-        assert_eq!(outcomes(ScaleWorkload::HotMerchant, 8.0, 8_000.0), [false, false]);
-        let report = concluded(ScaleWorkload::Loans, 10.0, 6_000.0, true);
+        assert_eq!(goals_met(ScaleWorkload::Transfers, 10.0, 6_401.0), [true, true]);
+        assert_eq!(goals_met(ScaleWorkload::Transfers, 10.1, 6_399.0), [false, false]);
+        assert_eq!(goals_met(ScaleWorkload::Transfers, -1.0, 0.0), [false, false]);
+        assert_eq!(goals_met(ScaleWorkload::HotMerchant, 40.0, 1_100.0), [true, true]);
+        assert_eq!(goals_met(ScaleWorkload::HotMerchant, 8.0, 8_000.0), [false, false]);
+        let report = sample_finalized_report(ScaleWorkload::Loans, 10.0, 6_000.0, true);
         assert_eq!((report.efficiency, report.runs[1].ideal_per_second), (Some(0.75), Some(8_000.0)));
-        assert!(report.to_string().contains("MISSED") && report.page().matches("<svg").count() == 2);
+        assert!(
+            report.to_string().contains("MISSED") && report.render_html_page().matches("<svg").count() == 2
+        );
     }
 
     #[test]
     fn an_overloaded_run_meets_no_accounting_goal() {
-        let mut report = concluded(ScaleWorkload::Transfers, 4.0, 8_000.0, true);
+        let mut report = sample_finalized_report(ScaleWorkload::Transfers, 4.0, 8_000.0, true);
         report.runs[1].accounting.as_mut().unwrap().rates[1].overloaded = true;
         report.goals.clear();
-        conclude(&ScalePlan::of(ScaleWorkload::Transfers, vec![3, 24]), &mut report);
+        finalize_scale_report(&ScalePlan::for_workload(ScaleWorkload::Transfers, vec![3, 24]), &mut report);
         assert_eq!((report.goals[0].times, report.goals[0].met), (None, false));
     }
 
     #[test]
     fn an_unverified_report_has_no_figures() {
-        let report = concluded(ScaleWorkload::Transfers, 8.0, 8_000.0, false);
+        let report = sample_finalized_report(ScaleWorkload::Transfers, 8.0, 8_000.0, false);
         assert_eq!(report.runs[1], ScaleRun { nodes: 24, shards: 24, ..ScaleRun::default() });
         assert!(report.efficiency.is_none() && report.goals.is_empty());
-        assert!(report.to_string().contains("NOT VERIFIED") && !report.page().contains("<svg"));
+        assert!(report.to_string().contains("NOT VERIFIED") && !report.render_html_page().contains("<svg"));
     }
 }

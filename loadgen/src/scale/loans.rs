@@ -15,7 +15,7 @@
 use super::generator::ShardLoad;
 use super::pace::{PacedResult, SendSchedule, ShardCommand};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{Borrowers, PRODUCT, Terms, day, rate};
+use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset, interest_rate};
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days};
 use crate::target::Target as _;
@@ -42,38 +42,38 @@ const REPAYMENT_ID_TAG: u128 = 2 << 60;
 struct ShortLoan {
     id: LoanId,
     account: AccountId,
-    terms: Terms,
+    terms: BorrowerLoanTerms,
 }
 
 impl ShortLoan {
     /// Returns the two instalments: half the principal each, plus one day's interest on the balance.
-    fn instalments(self) -> [u64; 2] {
-        let Terms { principal, daily_rate, .. } = self.terms;
+    fn instalment_amounts(self) -> [u64; 2] {
+        let BorrowerLoanTerms { principal, daily_rate, .. } = self.terms;
         [principal, principal / 2].map(|balance| principal / 2 + balance * daily_rate / 10_000)
     }
 
-    fn disbursement(self, today: u64) -> LoanOrder {
+    fn build_disbursement(self, today: u64) -> LoanOrder {
         let terms = SpecifiedTerms {
             periods: Some(self.terms.periods),
-            rate: Some(rate(self.terms)),
+            rate: Some(interest_rate(self.terms)),
             ..SpecifiedTerms::default()
         };
         let amount = Amount::new(u128::from(self.terms.principal));
         let opening =
-            Opening { product_id: PRODUCT, account_id: self.account, amount, terms, ..Opening::default() };
-        self.event(DISBURSEMENT_ID_TAG, today, LoanAction::Disburse(Box::new(opening)))
+            Opening { product_id: PRODUCT_ID, account_id: self.account, amount, terms, ..Opening::default() };
+        self.build_operation(DISBURSEMENT_ID_TAG, today, LoanAction::Disburse(Box::new(opening)))
     }
 
-    fn repayment(self, today: u64) -> LoanOrder {
-        let amount = Amount::new(u128::from(self.instalments()[0]));
-        self.event(
+    fn build_repayment(self, today: u64) -> LoanOrder {
+        let amount = Amount::new(u128::from(self.instalment_amounts()[0]));
+        self.build_operation(
             REPAYMENT_ID_TAG,
             today,
             LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None },
         )
     }
 
-    fn event(self, kind: u128, today: u64, act: LoanAction) -> LoanOrder {
+    fn build_operation(self, kind: u128, today: u64, act: LoanAction) -> LoanOrder {
         LoanOrder { id: self.id | kind, loan_id: self.id, effective_on: business_date(today), act }
     }
 }
@@ -81,27 +81,27 @@ impl ShortLoan {
 /// Creates a loan for a random borrower of a shard, and adds its whole life to the expected balances.
 fn new_loan(load: &mut ShardLoad<'_>, shard: usize) -> ShortLoan {
     let borrower = 1 + load.index_below(load.accounts[shard].len() - 1);
-    let principal = PRINCIPAL_STEP * (5 + load.random.below(146));
-    let terms = Terms { principal, periods: 2, daily_rate: 2 + load.random.below(4) };
+    let principal = PRINCIPAL_STEP * (5 + load.random.next_below(146));
+    let terms = BorrowerLoanTerms { principal, periods: 2, daily_rate: 2 + load.random.next_below(4) };
     load.sequence += 1;
     let account = &mut load.accounts[shard][borrower];
     let loan = ShortLoan { id: account.id.get() + u128::from(load.sequence), account: account.id, terms };
     account.credits += principal;
-    account.debits += loan.instalments().iter().sum::<u64>();
+    account.debits += loan.instalment_amounts().iter().sum::<u64>();
     loan
 }
 
 /// Creates the product, funds the borrowers and sets the business date.
-pub(super) fn prepare(load: &mut ShardLoad<'_>) -> LoadResult<()> {
-    let mut product = Borrowers { seed: 1, base: 0, count: 0, auto_debit: true }.product();
+pub(super) fn prepare_loan_workload(load: &mut ShardLoad<'_>) -> LoadResult<()> {
+    let mut product = Borrowers { seed: 1, base: 0, count: 0, auto_debit: true }.loan_product();
     product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
     load.cluster.admin.loan(&LoanCommand::PutProduct(Box::new(product)))?;
     let count = load.accounts[0].len();
     for first in (1..count).step_by(EVENTS_MAX) {
-        load.send(SendSchedule::once(), &mut |load, shard, _| {
+        load.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
             let borrowers = (first..count).take(EVENTS_MAX);
-            let funding =
-                borrowers.map(|borrower| load.transfer((shard, 0), (shard, borrower), OPENING_BALANCE));
+            let funding = borrowers
+                .map(|borrower| load.build_tallied_transfer((shard, 0), (shard, borrower), OPENING_BALANCE));
             ShardCommand::Transfers(funding.collect())
         })?;
     }
@@ -121,7 +121,7 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
     let disbursed =
         load.send(schedule.with_commands(schedule.commands.div_ceil(3)), &mut |load, shard, _| {
             let loans: Vec<ShortLoan> = (0..load.batch).map(|_| new_loan(load, shard)).collect();
-            let orders = loans.iter().map(|loan| loan.disbursement(load.today)).collect();
+            let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))
         })?;
@@ -138,7 +138,7 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
             }
             repayments += loans.len() as u64;
             ShardCommand::Loans(LoanCommand::Orders(
-                loans.iter().map(|loan| loan.repayment(load.today)).collect(),
+                loans.iter().map(|loan| loan.build_repayment(load.today)).collect(),
             ))
         })?;
     close_day(load)?;
@@ -156,13 +156,13 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
 /// Processes a file of `items` disbursements for each shard, concurrently, through that shard's leader. Returns
 /// the total number of items.
 fn send_files(load: &mut ShardLoad<'_>, items: u64) -> LoadResult<u64> {
-    let (cluster, today) = (load.cluster, day(load.today));
-    let rules = &format!("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT}\"\n");
+    let (cluster, today) = (load.cluster, day_from_march_offset(load.today));
+    let rules = &format!("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n");
     let mut files = Vec::new();
     for shard in 0..load.accounts.len() {
         let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
         for _ in 0..items {
-            let ShortLoan { id, account, terms: Terms { principal, periods, daily_rate } } =
+            let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate } } =
                 new_loan(load, shard);
             let (account, loan) = (format_id(account.get()), format_id(id));
             let (number, amount) = (load.sequence, format_decimal(u128::from(principal), 2));
@@ -170,18 +170,18 @@ fn send_files(load: &mut ShardLoad<'_>, items: u64) -> LoadResult<u64> {
                 writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}");
         }
         let name = format!("file-{}-{shard}", load.today);
-        let path = cluster.directory().join(format!("{name}.csv"));
+        let path = cluster.data_directory().join(format!("{name}.csv"));
         std::fs::write(&path, text).map_err(|error| LoadError::File { path: path.clone(), error })?;
         // A new client, because it may follow the file registry to the leader of the cluster directory.
-        let network = Network::on(cluster.admin.runtime(), cluster.connect(shard)?).in_order();
-        files.push((name, path, cluster.directory().join(format!("files-{shard}")), network));
+        let network = Network::on(cluster.admin.runtime_handle(), cluster.connect(shard)?).in_order();
+        files.push((name, path, cluster.data_directory().join(format!("files-{shard}")), network));
     }
     let accepted = std::thread::scope(|scope| {
         let threads: Vec<_> = (files.iter())
             .map(|(name, path, store, network)| {
                 let file = FileSubmission { path, name, rules, today, store };
                 let connection: &dyn fen_connection::Connection = network;
-                scope.spawn(move || file.process(&ConnectedLedger(connection), &|_| ()))
+                scope.spawn(move || file.process_file(&ConnectedLedger(connection), &|_| ()))
             })
             .collect();
         let panicked = |_| LoadError::Process("a client thread panicked".to_owned());

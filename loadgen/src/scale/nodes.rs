@@ -2,7 +2,7 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
-use crate::target::Cluster;
+use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, set_timing};
@@ -20,7 +20,7 @@ const CLIENT_OPTIONS: ClientOptions =
 /// A running cluster. Dropping it kills the nodes and removes their cgroups and temporary data.
 pub(super) struct ScaleCluster {
     /// The client for day-end and verification.
-    pub(super) admin: Cluster,
+    pub(super) admin: ClusterTarget,
     /// The client of each shard's leader, by zero-based shard index.
     pub(super) leaders: Vec<Client>,
     pub(super) processes: LocalCluster,
@@ -39,8 +39,8 @@ impl ScaleCluster {
         let files = layout.ensure_config_files(data_dir.path())?;
         set_timing(&files, &SHARED_CPU_TIMING)?;
         let processes = LocalCluster::start_quietly(program, &files)?;
-        let admin = Cluster::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
-        teardown::registry().processes = processes.process_ids();
+        let admin = ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
+        teardown::lock_registry().processes = processes.process_ids();
         let mut cluster = Self { admin, leaders: Vec::new(), processes, size, data_dir };
         let shards = u32::from(size);
         cluster.admin.block_on(cluster.processes.bootstrap(shards))?;
@@ -59,7 +59,7 @@ impl ScaleCluster {
 
     /// Returns a new client for a shard's leader.
     pub(super) fn connect(&self, shard: usize) -> LoadResult<Client> {
-        let address = self.processes.node(shard).3.to_string();
+        let address = self.processes.node_details(shard).3.to_string();
         Ok(self.admin.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?)
     }
 
@@ -68,12 +68,12 @@ impl ScaleCluster {
         self.size
     }
 
-    pub(super) fn directory(&self) -> &Path {
+    pub(super) fn data_directory(&self) -> &Path {
         self.data_dir.path()
     }
 
     /// Returns the Raft term of each group that has a leader.
-    pub(super) fn terms(&self) -> LoadResult<BTreeMap<u32, u64>> {
+    pub(super) fn raft_terms(&self) -> LoadResult<BTreeMap<u32, u64>> {
         let groups = self.admin.block_on(self.processes.led_groups())?;
         Ok(groups.into_iter().map(|(group, status)| (group, status.term)).collect())
     }
@@ -82,6 +82,6 @@ impl ScaleCluster {
 impl Drop for ScaleCluster {
     /// Runs before the fields are dropped, and so before the processes are reaped.
     fn drop(&mut self) {
-        teardown::registry().run();
+        teardown::lock_registry().run();
     }
 }

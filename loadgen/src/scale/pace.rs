@@ -5,7 +5,7 @@
 
 use super::nodes::ScaleCluster;
 use crate::error::{LoadError, LoadResult};
-use crate::timing::Timing;
+use crate::timing::ResponseTimings;
 use fen_api::{Client, wire};
 use fen_book::loan::order::LoanId;
 use fen_book::loan::status::LoanStatus;
@@ -36,7 +36,7 @@ pub(super) struct SendSchedule {
 impl SendSchedule {
     /// Schedules `rate` commands per second for at least `duration`. Sending is abandoned once the backlog
     /// amounts to twice `latency_max`.
-    pub(super) fn of(rate: f64, duration: Duration, latency_max: Duration) -> Self {
+    pub(super) fn at_rate(rate: f64, duration: Duration, latency_max: Duration) -> Self {
         let interval = Duration::from_secs_f64(rate.recip());
         // The extra nanosecond keeps the rounding of the interval from adding a command.
         let intervals = |time: Duration| {
@@ -50,7 +50,7 @@ impl SendSchedule {
     }
 
     /// Schedules one command per shard, all at once.
-    pub(super) const fn once() -> Self {
+    pub(super) const fn one_command_per_shard() -> Self {
         Self { interval: Duration::ZERO, commands: 1, backlog_max: u32::MAX }
     }
 
@@ -71,7 +71,7 @@ pub(super) struct PacedResult {
     pub(super) fell_behind: bool,
     /// The number of operations on all shards.
     pub(super) operations: u64,
-    pub(super) timing: Timing,
+    pub(super) timing: ResponseTimings,
     /// The number of operations that failed, by status.
     pub(super) failures: BTreeMap<String, u64>,
 }
@@ -80,14 +80,14 @@ pub(super) struct PacedResult {
 type CompletedCommand = (usize, Vec<String>, Duration);
 
 impl PacedResult {
-    fn record(
+    fn record_completion(
         &mut self,
         joined: Result<LoadResult<CompletedCommand>, tokio::task::JoinError>,
     ) -> LoadResult<()> {
         let (operations, failures, latency) =
             joined.map_err(|error| LoadError::Process(error.to_string()))??;
         self.operations += operations as u64;
-        self.timing.record(Duration::ZERO, latency, operations as u64);
+        self.timing.record_response(Duration::ZERO, latency, operations as u64);
         for status in failures {
             *self.failures.entry(status).or_default() += 1;
         }
@@ -107,7 +107,7 @@ pub(super) fn send(
         let (start, mut in_flight, mut result) = (Instant::now(), JoinSet::new(), PacedResult::default());
         for number in 0..schedule.commands {
             while let Some(joined) = in_flight.try_join_next() {
-                result.record(joined)?;
+                result.record_completion(joined)?;
             }
             if in_flight.len() as u64 > u64::from(schedule.backlog_max) * u64::from(shards) {
                 result.was_abandoned = true;
@@ -125,7 +125,7 @@ pub(super) fn send(
             result.commands += 1;
         }
         while let Some(joined) = in_flight.join_next().await {
-            result.record(joined)?;
+            result.record_completion(joined)?;
         }
         let length = schedule.interval * result.commands;
         result.fell_behind = start.elapsed() > length + length / 10;
@@ -137,24 +137,24 @@ pub(super) fn send(
 /// Executes a command. Returns its number of operations and the statuses of those that failed. `exists` is a
 /// success, because it is the response to a retry.
 async fn execute(client: &Client, command: ShardCommand) -> LoadResult<(usize, Vec<String>)> {
-    fn failures<'a>(
+    fn count_and_failed_statuses<'a>(
         statuses: impl ExactSizeIterator<Item = &'a str>,
         successes: [&str; 2],
     ) -> (usize, Vec<String>) {
         (statuses.len(), statuses.filter(|status| !successes.contains(status)).map(str::to_owned).collect())
     }
     Ok(match command {
-        ShardCommand::Accounts(accounts) => failures(
+        ShardCommand::Accounts(accounts) => count_and_failed_statuses(
             client.create_accounts(&accounts).await?.iter().map(|outcome| outcome.status.name()),
             [CreateAccountStatus::Created.name(), CreateAccountStatus::Exists.name()],
         ),
-        ShardCommand::Transfers(transfers) => failures(
+        ShardCommand::Transfers(transfers) => count_and_failed_statuses(
             client.create_transfers(&transfers).await?.iter().map(|outcome| outcome.status.name()),
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
         ),
         ShardCommand::Loans(command) => {
             let wire::LoanReply { results, .. } = client.loans(&command).await?;
-            failures(
+            count_and_failed_statuses(
                 results.iter().map(|result| result.name.as_str()),
                 [LoanStatus::Created.name(), LoanStatus::Exists.name()],
             )

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// left for the load generator and the kernel.
 const NODES_CPU_BUDGET_PERCENT: u32 = 60;
 /// The highest default quota, as a percentage of one CPU.
-const QUOTA_PERCENT_MAX: u32 = 10;
+const DEFAULT_QUOTA_PERCENT_MAX: u32 = 10;
 
 /// The operations that each shard receives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -88,7 +88,7 @@ pub struct ScalePlan {
 
 impl ScalePlan {
     /// Returns the default plan for a workload. The rates are low, because all nodes share one machine.
-    pub fn of(workload: ScaleWorkload, mut nodes: Vec<u16>) -> Self {
+    pub fn for_workload(workload: ScaleWorkload, mut nodes: Vec<u16>) -> Self {
         nodes.sort_unstable();
         nodes.dedup();
         let largest = nodes.last().map_or(1, |nodes| u32::from(*nodes).max(1));
@@ -100,7 +100,8 @@ impl ScalePlan {
             batch: 1_000,
             rate: if workload == ScaleWorkload::Transfers { 4.0 } else { 1.0 },
             duration: Duration::from_secs(24),
-            quota_percent: (cpus() * NODES_CPU_BUDGET_PERCENT / largest).clamp(1, QUOTA_PERCENT_MAX),
+            quota_percent: (available_cpu_count() * NODES_CPU_BUDGET_PERCENT / largest)
+                .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
             cap: CapMechanism::Auto,
             p99_max: Duration::from_secs(2),
             seed: 42,
@@ -109,7 +110,7 @@ impl ScalePlan {
     }
 
     /// Validates that every parameter is in range.
-    pub(super) fn check(&self) -> LoadResult<()> {
+    pub(super) fn validate(&self) -> LoadResult<()> {
         let batch_max = if self.workload == ScaleWorkload::Loans { ORDERS_MAX } else { EVENTS_MAX };
         let largest = self.nodes.last().map_or(0, |nodes| u32::from(*nodes));
         let is_capped = self.method != ScaleMethod::Accounting;
@@ -127,7 +128,7 @@ impl ScalePlan {
             "--p99-ms: 1 to 60,000".to_owned()
         } else if !(1..=100).contains(&self.quota_percent) {
             "--quota: 1 to 100 percent of one CPU".to_owned()
-        } else if is_capped && self.quota_percent * largest > cpus() * 100 {
+        } else if is_capped && self.quota_percent * largest > available_cpu_count() * 100 {
             format!("--quota: {largest} nodes at {} % exceed this machine's CPUs", self.quota_percent)
         } else if self.seed == 0 {
             "--seed must not be zero".to_owned()
@@ -138,6 +139,6 @@ impl ScalePlan {
     }
 }
 
-fn cpus() -> u32 {
+fn available_cpu_count() -> u32 {
     std::thread::available_parallelism().map_or(1, |count| u32::try_from(count.get()).unwrap_or(1))
 }

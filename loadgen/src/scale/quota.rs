@@ -9,7 +9,7 @@
 use super::plan::CapMechanism;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::process_ticks;
-use crate::teardown::{self, signal};
+use crate::teardown::{self, send_signal};
 use rustix::process::Signal;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -32,7 +32,7 @@ enum CgroupVersion {
 
 impl CgroupVersion {
     /// Sets a cgroup's quota in microseconds per period, or lifts it.
-    fn limit(self, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
+    fn set_cpu_quota(self, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
         match (self, quota_us) {
             (Self::V1, Some(quota)) => {
                 write(cgroup, "cpu.cfs_period_us", &PERIOD_US.to_string())?;
@@ -99,20 +99,20 @@ impl CpuQuota {
         let cgroups = std::fs::read_to_string("/proc/self/cgroup")?;
         let mounts = std::fs::read_to_string("/proc/self/mountinfo")?;
         let (version, parent) = own_cgroup(&cgroups, &mounts).ok_or(io::ErrorKind::NotFound)?;
-        let (mut quota, mut registry) = (Self::default(), teardown::registry());
+        let (mut quota, mut registry) = (Self::default(), teardown::lock_registry());
         for process in processes {
             let cgroup = parent.join(format!("fen-bench-{}-{process}", std::process::id()));
             std::fs::create_dir(&cgroup)?;
             registry.cgroups.push(cgroup.clone());
             quota.cgroups.push((version, cgroup.clone()));
-            version.limit(&cgroup, Some(PERIOD_US / 100 * percent))?;
+            version.set_cpu_quota(&cgroup, Some(PERIOD_US / 100 * percent))?;
             write(&cgroup, "cgroup.procs", &process.to_string())?;
         }
         Ok(quota)
     }
 
     /// Returns the name of the mechanism in use.
-    pub(super) fn mechanism(&self) -> &'static str {
+    pub(super) fn mechanism_name(&self) -> &'static str {
         match self.cgroups.first() {
             Some((CgroupVersion::V1, _)) => "cgroup v1",
             Some((CgroupVersion::V2, _)) => "cgroup v2",
@@ -125,7 +125,7 @@ impl Drop for CpuQuota {
     fn drop(&mut self) {
         for (version, cgroup) in &self.cgroups {
             // If this fails, the node stays slow until it is killed.
-            let _lifted = version.limit(cgroup, None);
+            let _lifted = version.set_cpu_quota(cgroup, None);
         }
         if let Some((stop, thread)) = self.pauser.take() {
             drop(stop);
@@ -157,12 +157,12 @@ fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
             budget.balance = (budget.balance + earned - spent).min(BURST_SECONDS);
             if budget.is_paused != (budget.balance < 0.0) {
                 budget.is_paused = !budget.is_paused;
-                signal(budget.process, if budget.is_paused { Signal::STOP } else { Signal::CONT });
+                send_signal(budget.process, if budget.is_paused { Signal::STOP } else { Signal::CONT });
             }
         }
     }
     for process in processes {
-        signal(*process, Signal::CONT);
+        send_signal(*process, Signal::CONT);
     }
 }
 
@@ -170,25 +170,25 @@ fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
 mod tests {
     use super::*;
 
-    const MOUNTS: &str = "30 25 0:26 / /sys/fs/cgroup/cpuset rw - cgroup cgroup rw,cpuset\n\
+    const SAMPLE_MOUNTINFO: &str = "30 25 0:26 / /sys/fs/cgroup/cpuset rw - cgroup cgroup rw,cpuset\n\
                           31 25 0:27 /pod /sys/fs/cgroup/cpu rw shared:9 - cgroup cgroup rw,cpu,cpuacct\n\
                           32 25 0:28 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n";
 
     #[test]
     fn own_cgroup_is_found_in_either_hierarchy() {
-        let v1 = own_cgroup("3:cpuset:/\n2:cpu,cpuacct:/pod/a\n0::/b\n", MOUNTS);
+        let v1 = own_cgroup("3:cpuset:/\n2:cpu,cpuacct:/pod/a\n0::/b\n", SAMPLE_MOUNTINFO);
         assert_eq!(v1, Some((CgroupVersion::V1, "/sys/fs/cgroup/cpu/a".into())));
-        let v2 = own_cgroup("3:cpuset:/\n0::/b\n", MOUNTS);
+        let v2 = own_cgroup("3:cpuset:/\n0::/b\n", SAMPLE_MOUNTINFO);
         assert_eq!(v2, Some((CgroupVersion::V2, "/sys/fs/cgroup/unified/b".into())));
-        assert_eq!(own_cgroup("2:cpu:/elsewhere\n", MOUNTS), None);
+        assert_eq!(own_cgroup("2:cpu:/elsewhere\n", SAMPLE_MOUNTINFO), None);
     }
 
     #[test]
     fn a_missing_controller_is_an_error() {
         let cgroup = tempfile::tempdir().unwrap();
-        assert!(CgroupVersion::V2.limit(cgroup.path(), Some(5_000)).is_err());
+        assert!(CgroupVersion::V2.set_cpu_quota(cgroup.path(), Some(5_000)).is_err());
         std::fs::write(cgroup.path().join("cpu.max"), "").unwrap();
-        CgroupVersion::V2.limit(cgroup.path(), Some(5_000)).unwrap();
+        CgroupVersion::V2.set_cpu_quota(cgroup.path(), Some(5_000)).unwrap();
         assert_eq!(std::fs::read_to_string(cgroup.path().join("cpu.max")).unwrap(), "5000 100000");
     }
 }

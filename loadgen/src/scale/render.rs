@@ -2,8 +2,8 @@
 
 use super::report::{NodeCost, ScaleReport, ScaleRun};
 use crate::charts::scaling_chart;
-use crate::html::{escaped, head};
-use crate::report::{format_machine, with_separators};
+use crate::html::{escape_html, render_page_head};
+use crate::report::{format_machine, format_thousands};
 use std::fmt::{self, Write as _};
 
 /// A titled table, whose first row is the header.
@@ -14,12 +14,12 @@ struct ReportTable {
     curve: Option<(&'static str, Vec<[f64; 3]>)>,
 }
 
-fn table(title: String, header: &[&str], rows: Vec<Vec<String>>) -> Option<ReportTable> {
+fn non_empty_table(title: String, header: &[&str], rows: Vec<Vec<String>>) -> Option<ReportTable> {
     let header = header.iter().map(|name| (*name).to_owned()).collect();
     (!rows.is_empty()).then(|| ReportTable { title, rows: [vec![header], rows].concat(), curve: None })
 }
 
-fn number(value: Option<f64>, decimals: usize) -> String {
+fn format_optional_number(value: Option<f64>, decimals: usize) -> String {
     value.map_or_else(|| "-".to_owned(), |value| format!("{value:.decimals$}"))
 }
 
@@ -41,7 +41,7 @@ impl ScaleReport {
                 (higher.per_second, 0),
                 (higher.p99_ms, 0),
             ];
-            let figures = figures.map(|(value, decimals)| number(Some(value), decimals));
+            let figures = figures.map(|(value, decimals)| format_optional_number(Some(value), decimals));
             [nodes.to_string()].into_iter().chain(figures).collect()
         };
         let title = format!("Accounting, {workload}: the busiest node, per operation of its own shard");
@@ -59,7 +59,10 @@ impl ScaleReport {
             "p99 ms",
         ];
         let curve = costs().map(|(nodes, cost)| [f64::from(nodes), cost.cpu_us, ideal]).collect();
-        Some(ReportTable { curve: Some(("us", curve)), ..table(title, &header, costs().map(row).collect())? })
+        Some(ReportTable {
+            curve: Some(("us", curve)),
+            ..non_empty_table(title, &header, costs().map(row).collect())?
+        })
     }
 
     fn capped_table(&self) -> Option<ReportTable> {
@@ -67,34 +70,40 @@ impl ScaleReport {
             let capped = run.capped.as_ref()?;
             Some(vec![
                 run.nodes.to_string(),
-                number(run.per_second, 0),
-                number(run.ideal_per_second, 0),
-                number(run.p99_ms, 0),
-                number(capped.best.map(|best| best.busiest_node_cpu_percent), 1),
-                number(capped.best.map(|best| best.cpus_used), 2),
+                format_optional_number(run.per_second, 0),
+                format_optional_number(run.ideal_per_second, 0),
+                format_optional_number(run.p99_ms, 0),
+                format_optional_number(capped.best.map(|best| best.busiest_node_cpu_percent), 1),
+                format_optional_number(capped.best.map(|best| best.cpus_used), 2),
                 capped.mechanism.clone(),
             ])
         };
-        let (quota, p99) = (number(self.quota_percent.map(f64::from), 0), number(self.p99_ms_max, 0));
+        let (quota, p99) = (
+            format_optional_number(self.quota_percent.map(f64::from), 0),
+            format_optional_number(self.p99_ms_max, 0),
+        );
         let title =
             format!("Capped: the highest rate with {quota} % of a CPU per node and p99 within {p99} ms");
         let header = ["nodes", "operations/s", "ideal", "p99 ms", "busiest node %", "CPUs used", "capped by"];
         let point = |run: &ScaleRun| Some([f64::from(run.nodes), run.per_second?, run.ideal_per_second?]);
         let curve = Some(("/s", self.runs.iter().filter_map(point).collect()));
-        Some(ReportTable { curve, ..table(title, &header, self.runs.iter().filter_map(row).collect())? })
+        Some(ReportTable {
+            curve,
+            ..non_empty_table(title, &header, self.runs.iter().filter_map(row).collect())?
+        })
     }
 
-    fn tables(&self) -> impl Iterator<Item = ReportTable> {
+    fn report_tables(&self) -> impl Iterator<Item = ReportTable> {
         let goals = self.goals.iter().map(|goal| {
             let outcome = if goal.met { "met" } else { "MISSED" };
             let target = format!("{} {:.2}", goal.bound, goal.target);
-            vec![goal.name.clone(), number(goal.times, 2), target, outcome.to_owned()]
+            vec![goal.name.clone(), format_optional_number(goal.times, 2), target, outcome.to_owned()]
         });
         let tables = [
             self.cost_table(&self.workload, |run| run.accounting.as_ref()),
             self.cost_table("local transfers on the same cluster", |run| run.local_accounting.as_ref()),
             self.capped_table(),
-            table(
+            non_empty_table(
                 "Goals (set for 24 nodes against 3)".to_owned(),
                 &["", "times", "goal", ""],
                 goals.collect(),
@@ -104,7 +113,7 @@ impl ScaleReport {
     }
 
     /// Returns the lists that follow the tables, each with its title.
-    fn lists(&self) -> [(&'static str, Vec<String>); 3] {
+    fn titled_lists(&self) -> [(&'static str, Vec<String>); 3] {
         let mut result = Vec::new();
         result.extend(
             self.efficiency.map(|efficiency| format!("Efficiency: {:.0} % of linear.", efficiency * 100.0)),
@@ -135,8 +144,8 @@ impl ScaleReport {
         let setting = vec![
             format!(
                 "One shard per node, three replicas, {} accounts per shard, batch {}, windows of {} s, seed {}.",
-                with_separators(self.accounts_per_shard),
-                with_separators(u64::from(self.batch)),
+                format_thousands(self.accounts_per_shard),
+                format_thousands(u64::from(self.batch)),
                 self.window_seconds,
                 self.seed
             ),
@@ -146,22 +155,22 @@ impl ScaleReport {
     }
 
     /// Renders the report as a self-contained HTML page.
-    pub fn page(&self) -> String {
-        let mut page = head(&format!("scale: {}", escaped(&self.workload)));
-        for ReportTable { title, rows, curve } in self.tables() {
-            let title = escaped(&title);
+    pub fn render_html_page(&self) -> String {
+        let mut page = render_page_head(&format!("scale: {}", escape_html(&self.workload)));
+        for ReportTable { title, rows, curve } in self.report_tables() {
+            let title = escape_html(&title);
             let chart = curve.map_or(String::new(), |(unit, points)| scaling_chart(&title, unit, &points));
             let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}<table>");
             for (index, row) in rows.iter().enumerate() {
                 let tag = if index == 0 { "th" } else { "td" };
                 let cells: Vec<String> =
-                    row.iter().map(|cell| format!("<{tag}>{}</{tag}>", escaped(cell))).collect();
+                    row.iter().map(|cell| format!("<{tag}>{}</{tag}>", escape_html(cell))).collect();
                 let _infallible = writeln!(page, "<tr>{}</tr>", cells.concat());
             }
             page += "</table>\n";
         }
-        for (title, items) in self.lists() {
-            let items: Vec<String> = items.iter().map(|item| escaped(item)).collect();
+        for (title, items) in self.titled_lists() {
+            let items: Vec<String> = items.iter().map(|item| escape_html(item)).collect();
             let _infallible =
                 writeln!(page, "<h2>{title}</h2>\n<ul><li>{}</li></ul>", items.join("</li><li>"));
         }
@@ -172,7 +181,7 @@ impl ScaleReport {
 impl fmt::Display for ScaleReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "scale: {}", self.workload)?;
-        for ReportTable { title, rows, .. } in self.tables() {
+        for ReportTable { title, rows, .. } in self.report_tables() {
             writeln!(f, "\n{title}")?;
             let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
             for row in &rows {
@@ -187,7 +196,7 @@ impl fmt::Display for ScaleReport {
                 )?;
             }
         }
-        for (title, items) in self.lists() {
+        for (title, items) in self.titled_lists() {
             writeln!(f, "\n{title}\n  {}", items.join("\n  "))?;
         }
         Ok(())

@@ -156,7 +156,7 @@ pub struct ScaleGoal {
 
 impl ScaleReport {
     /// Returns a report with the parameters, but no results.
-    pub(super) fn of(plan: &ScalePlan) -> Self {
+    pub(super) fn from_plan(plan: &ScalePlan) -> Self {
         let is_capped = plan.method != ScaleMethod::Accounting;
         let timing = SHARED_CPU_TIMING;
         let shared = vec![

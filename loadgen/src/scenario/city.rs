@@ -19,9 +19,9 @@ use super::lending::{ClosedDay, CpuMeter, LendingRun, LendingTally, add_series, 
 use crate::deployment::Deployment;
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, DUE_DAYS};
-use crate::plan::POPULATION;
-use crate::report::{Phase, RunReport, rate};
-use crate::timing::Timing;
+use crate::plan::MIGRANT_POPULATION;
+use crate::report::{Phase, RunReport, rate_per_second};
+use crate::timing::ResponseTimings;
 use std::time::{Duration, Instant};
 
 /// Loans that a large digital lender disburses per day.
@@ -34,7 +34,7 @@ const BACKGROUND_RATE: u64 = 200;
 const BORROWERS_PER_PAYMENT: u64 = 15;
 
 /// Days in April.
-const DAYS: u64 = 30;
+const DAYS_IN_APRIL: u64 = 30;
 
 /// The day of April on which salaries are paid.
 const SALARY_DAY: u64 = 10;
@@ -51,7 +51,7 @@ struct PhaseStats {
     name: &'static str,
     done: u64,
     elapsed: Duration,
-    timing: Timing,
+    timing: ResponseTimings,
 }
 
 impl PhaseStats {
@@ -59,13 +59,13 @@ impl PhaseStats {
         Self { name, ..Self::default() }
     }
 
-    fn phase(&self) -> Phase {
+    fn to_phase(&self) -> Phase {
         Phase {
             name: self.name.to_owned(),
             done: self.done,
             seconds: self.elapsed.as_secs_f64(),
-            per_second: rate(self.done, self.elapsed),
-            latency_ms: (self.timing.count() > 0).then(|| self.timing.latency()),
+            per_second: rate_per_second(self.done, self.elapsed),
+            latency_ms: (self.timing.response_count() > 0).then(|| self.timing.latency_percentiles()),
         }
     }
 }
@@ -97,38 +97,39 @@ pub(super) fn run_month(
         closed: Vec::new(),
         gap_ms: None,
     };
-    lending.progress.step("days in April", DAYS);
+    lending.progress.step("days in April", DAYS_IN_APRIL);
     let (meter, started) = (CpuMeter::start(lending.site), Instant::now());
     let background_rate = (lending.plan.loans / BORROWERS_PER_PAYMENT).clamp(1, BACKGROUND_RATE);
-    let ((), background) = lending.with_background(background_rate, tally, |tally| {
-        (1..=DAYS).try_for_each(|april_day| {
-            month.day(april_day, tally)?;
+    let ((), background) = lending.with_background_transfers(background_rate, tally, |tally| {
+        (1..=DAYS_IN_APRIL).try_for_each(|april_day| {
+            month.run_day(april_day, tally)?;
             lending.progress.done(1);
             Ok(())
         })
     })?;
     let elapsed = started.elapsed();
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(lending.site, &background);
-    tally.record_collections(DAYS);
-    let usage = lending.site.usage();
+    (report.cpu_seconds, report.cpu_client_seconds) =
+        meter.total_and_client_seconds(lending.site, &background);
+    tally.record_collections(DAYS_IN_APRIL);
+    let usage = lending.site.resource_usage();
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
     month.fill_report(report, elapsed);
     report.gap_ms = month.gap_ms;
-    report.latency_ms = Some(background.timing.latency());
+    report.latency_ms = Some(background.timing.latency_percentiles());
     report.refused = background.outcomes.counts_by_status();
     add_series(report, &background.timing);
     Ok(())
 }
 
 impl MonthRun<'_> {
-    fn day(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
+    fn run_day(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
         let today = DUE_DAYS + april_day;
         let all_borrowers = BorrowerRange::all(&lending.borrowers);
         if april_day == SALARY_DAY {
-            self.pay_salaries(&lending.commands(BorrowerAction::Earn, today, all_borrowers), tally)?;
+            self.pay_salaries(&lending.build_commands(BorrowerAction::Earn, today, all_borrowers), tally)?;
         }
-        self.lend(april_day, tally)?;
+        self.disburse_daily_loans(april_day, tally)?;
         let (stats, shoppers) = if april_day == SHOPPING_DAY {
             (&mut self.saturday, all_borrowers)
         } else {
@@ -136,23 +137,23 @@ impl MonthRun<'_> {
             let count = (lending.plan.loans + SHOPS_ONE_IN - 1 - first) / SHOPS_ONE_IN;
             (&mut self.evenings, BorrowerRange { first, step: SHOPS_ONE_IN, count })
         };
-        send(lending, &lending.commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
+        send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
         self.closed.push(lending.close(today)?);
         Ok(())
     }
 
     /// Disburses additional loans to the next borrowers, in round-robin order.
-    fn lend(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
+    fn disburse_daily_loans(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
         let borrower_count = lending.plan.loans;
-        let loans_per_day = borrower_count * LOANS_PER_DAY / POPULATION;
+        let loans_per_day = borrower_count * LOANS_PER_DAY / MIGRANT_POPULATION;
         let (mut from, until) = ((april_day - 1) * loans_per_day, april_day * loans_per_day);
         while from < until {
             let (round, first) = (from / borrower_count, from % borrower_count);
             let count = (borrower_count - first).min(until - from);
             let action = BorrowerAction::Disburse { round: round + 1 };
             let orders =
-                lending.commands(action, DUE_DAYS + april_day, BorrowerRange { first, step: 1, count });
+                lending.build_commands(action, DUE_DAYS + april_day, BorrowerRange { first, step: 1, count });
             send(lending, &orders, tally, &mut self.loans)?;
             from += count;
         }
@@ -174,36 +175,36 @@ impl MonthRun<'_> {
                     LoadError::Process("salary payments ended before the leader was killed".to_owned())
                 })?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-                let index = kill::leader(&mut processes, cluster, pace)?;
+                let index = kill::kill_leader(&mut processes, cluster, pace)?;
                 Ok::<(), LoadError>(processes.start_node(index)?)
             });
             let result = lending.send(orders, tally, pace);
-            pace.signal();
+            pace.signal_halfway();
             killer
                 .join()
                 .map_err(|_| LoadError::Process("the thread that kills the leader panicked".to_owned()))??;
             result
         })?;
         self.gap_ms = Some(pace.gap_ms());
-        add(&mut self.salaries, &result);
+        add_to_phase_stats(&mut self.salaries, &result);
         Ok(())
     }
 
     fn fill_report(&self, report: &mut RunReport, elapsed: Duration) {
         summarize_day_ends(report, &self.closed);
         let all_stats = [&self.salaries, &self.loans, &self.evenings, &self.saturday];
-        report.phases = all_stats.iter().map(|stats| stats.phase()).collect();
+        report.phases = all_stats.iter().map(|stats| stats.to_phase()).collect();
         let day_end_time: Duration = self.closed.iter().map(|day| day.elapsed).sum();
         report.phases.push(Phase {
             name: "day-ends".to_owned(),
             done: report.done,
             seconds: day_end_time.as_secs_f64(),
-            per_second: rate(report.done, day_end_time),
+            per_second: rate_per_second(report.done, day_end_time),
             latency_ms: None,
         });
         report.done = report.phases.iter().map(|phase| phase.done).sum();
         report.seconds = elapsed.as_secs_f64();
-        report.per_second = rate(report.done, elapsed);
+        report.per_second = rate_per_second(report.done, elapsed);
     }
 }
 
@@ -213,11 +214,11 @@ fn send(
     tally: &mut LendingTally,
     stats: &mut PhaseStats,
 ) -> LoadResult<()> {
-    add(stats, &lending.send(orders, tally, &crate::NoProgress)?);
+    add_to_phase_stats(stats, &lending.send(orders, tally, &crate::NoProgress)?);
     Ok(())
 }
 
-fn add(stats: &mut PhaseStats, result: &crate::drive::DriveResult) {
+fn add_to_phase_stats(stats: &mut PhaseStats, result: &crate::drive::DriveResult) {
     stats.timing.append(&result.timing, stats.elapsed);
     stats.done += result.created;
     stats.elapsed += result.elapsed;

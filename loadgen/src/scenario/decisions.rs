@@ -4,19 +4,19 @@
 //! Latency is measured from the JSON line with all features to the response confirming that the loan was
 //! decided, recorded and disbursed. It excludes the time that a lender's system needs to produce that line.
 
-use super::{Plan, finalize_report, measure_disk};
-use crate::decisions::Applicants;
+use super::{BenchmarkPlan, finalize_report, measure_disk};
+use crate::decisions::ApplicationGenerator;
 use crate::deployment::{Deployment, RunHost};
 use crate::drive::{open_accounts, scheduled_offset};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{process_cpu, thread_cpu};
-use crate::report::{RunReport, rate};
+use crate::report::{RunReport, rate_per_second};
 use crate::scenario::lending::{add_series, close_days};
-use crate::timing::Timing;
+use crate::timing::ResponseTimings;
 use crate::{NoProgress, ProgressWatch};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::product_status::ProductStatus;
-use fen_credit::{FeatureReader, Scratch};
+use fen_credit::{FeatureReader, ScorerScratch};
 use fen_ledger::{BusinessDate, LoanCommand, LoanReply};
 use fen_terms::Day;
 use fen_workflows::credit::DecisionService;
@@ -35,7 +35,7 @@ const WARM_UP_MAX: u64 = 2_000;
 /// The results received by one or more clients.
 #[derive(Default)]
 struct DecisionResults {
-    timing: Timing,
+    timing: ResponseTimings,
     /// Cases whose loan was disbursed.
     disbursed: Vec<u64>,
     /// The count of each status for the other cases.
@@ -55,9 +55,9 @@ impl DecisionResults {
 }
 
 /// The state shared by the client threads.
-struct Driver<'a> {
-    plan: &'a Plan,
-    applicants: &'a Applicants,
+struct DecisionDriver<'a> {
+    plan: &'a BenchmarkPlan,
+    applicants: &'a ApplicationGenerator,
     service: &'a DecisionService<'a>,
     progress: &'a dyn ProgressWatch,
     cases: Range<u64>,
@@ -65,7 +65,7 @@ struct Driver<'a> {
     start: Instant,
 }
 
-impl Driver<'_> {
+impl DecisionDriver<'_> {
     fn run(&self) -> LoadResult<DecisionResults> {
         let mut all = DecisionResults::default();
         std::thread::scope(|scope| {
@@ -84,7 +84,7 @@ impl Driver<'_> {
 
     /// Runs one closed-loop client: each case is sent after the previous response.
     fn run_client(&self) -> LoadResult<DecisionResults> {
-        let (mut results, mut scratch) = (DecisionResults::default(), Scratch::default());
+        let (mut results, mut scratch) = (DecisionResults::default(), ScorerScratch::default());
         let decider = self.service.decider();
         let mut reader = FeatureReader::new(decider.schema());
         let edge = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };
@@ -95,7 +95,7 @@ impl Driver<'_> {
                 results.client_cpu = thread_cpu();
                 return Ok(results);
             }
-            let line = self.applicants.line(case);
+            let line = self.applicants.application_json_line(case);
             let mut sent_at = Instant::now();
             if let Some(rate) = self.plan.rate {
                 let due = self.start + scheduled_offset(case - self.cases.start, rate);
@@ -111,7 +111,7 @@ impl Driver<'_> {
                 }
             })?;
             let is_disbursed = outcome.disbursement.is_some_and(|loan| loan.is_disbursed());
-            results.timing.record(self.start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
+            results.timing.record_response(self.start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
             self.progress.done(1);
             if is_disbursed {
                 results.disbursed.push(case);
@@ -129,36 +129,43 @@ impl Driver<'_> {
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
+pub(super) fn run(
+    plan: &BenchmarkPlan,
+    host: RunHost<'_>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.validate()?;
     if host.external.is_some() {
         let message =
             "the decisions scenario closes business days, so it needs its own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
-    let mut report = site.report(plan)?;
-    report.rss_empty_bytes = site.usage().resident;
+    let mut report = site.initial_report(plan)?;
+    report.rss_empty_bytes = site.resource_usage().resident;
     open_accounts(site.target(), &plan.workload(), progress)?;
     open_lending(&site)?;
-    let applicants = Applicants::new(plan.seed, plan.base(), plan.accounts);
-    let decider = applicants.decider().map_err(|error| LoadError::Process(error.to_string()))?;
-    let recorder =
-        DecisionRecorder { connection: site.target().connection(), product: Some(crate::decisions::PRODUCT) };
+    let applicants = ApplicationGenerator::new(plan.seed, plan.account_number_offset(), plan.accounts);
+    let decider = applicants.build_decider().map_err(|error| LoadError::Process(error.to_string()))?;
+    let recorder = DecisionRecorder {
+        connection: site.target().connection(),
+        product: Some(crate::decisions::PRODUCT_ID),
+    };
     let service = DecisionService::new(decider, Path::new(""), Some(recorder));
     let drive = |cases: Range<u64>, progress: &dyn ProgressWatch| {
         let (next, start) = (AtomicU64::new(cases.start), Instant::now());
         let results =
-            Driver { plan, applicants: &applicants, service: &service, progress, cases, next, start }.run();
+            DecisionDriver { plan, applicants: &applicants, service: &service, progress, cases, next, start }
+                .run();
         results.map(|results| (results, start.elapsed()))
     };
 
     let first = (plan.transfers / 10).min(WARM_UP_MAX);
     let (warm_up, _) = drive(0..first, &NoProgress)?;
     progress.step(plan.scenario.name(), plan.transfers);
-    let (before, client_before) = (site.usage(), process_cpu());
+    let (before, client_before) = (site.resource_usage(), process_cpu());
     let (results, elapsed) = drive(first..first + plan.transfers, progress)?;
-    let usage = site.usage();
+    let usage = site.resource_usage();
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
     report.cpu_client_seconds = results.client_cpu.as_secs_f64();
     if site.has_separate_client() {
@@ -166,17 +173,17 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         report.cpu_seconds += report.cpu_client_seconds;
     }
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-    report.warm_up = count(&warm_up.disbursed);
-    report.done = count(&results.disbursed);
+    report.warm_up = case_count(&warm_up.disbursed);
+    report.done = case_count(&results.disbursed);
     report.seconds = elapsed.as_secs_f64();
-    report.per_second = rate(report.done, elapsed);
-    report.latency_ms = Some(results.timing.latency());
+    report.per_second = rate_per_second(report.done, elapsed);
+    report.latency_ms = Some(results.timing.latency_percentiles());
     report.refused.clone_from(&results.rejected);
     add_series(&mut report, &results.timing);
 
     progress.step("check", 1);
     let all = warm_up.disbursed.iter().chain(&results.disbursed);
-    report.faults = applicants.compare(site.target(), all.copied())?;
+    report.faults = applicants.find_mismatches(site.target(), all.copied())?;
     site.target().audit(&mut report.faults)?;
     finalize_report(&mut report);
     drop(service);
@@ -185,13 +192,13 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     Ok(report)
 }
 
-fn count(cases: &[u64]) -> u64 {
+fn case_count(cases: &[u64]) -> u64 {
     u64::try_from(cases.len()).unwrap_or(u64::MAX)
 }
 
 /// Creates the product and sets the first business date.
 fn open_lending(site: &Deployment) -> LoadResult<()> {
-    let put = LoanCommand::PutProduct(Box::new(Applicants::product()));
+    let put = LoanCommand::PutProduct(Box::new(ApplicationGenerator::loan_product()));
     let LoanReply::Product(outcome) = site.target().loan(&put)? else {
         return Err(LoadError::Process("unexpected response to a product command".to_owned()));
     };
@@ -214,7 +221,13 @@ mod tests {
     fn a_small_run_is_verified() {
         let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
         let data = Some(data_dir.path().to_owned());
-        let plan = Plan { accounts: 20, transfers: 60, clients: 3, data, ..Plan::of(Scenario::Decisions) };
+        let plan = BenchmarkPlan {
+            accounts: 20,
+            transfers: 60,
+            clients: 3,
+            data,
+            ..BenchmarkPlan::for_scenario(Scenario::Decisions)
+        };
         let host = RunHost { program: Path::new("fen"), external: None };
         let report = run(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.faults, Vec::<String>::new());

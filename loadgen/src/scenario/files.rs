@@ -10,15 +10,15 @@
 //! Files are generated and synced before timing starts, and latencies are measured only after the ledger has
 //! flushed earlier work, so that the benchmark's own writes are not attributed to a file.
 
-use super::{Plan, finalize_report, measure_disk};
+use super::{BenchmarkPlan, finalize_report, measure_disk};
 use crate::deployment::{Deployment, RunHost};
-use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
+use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerAction, Borrowers, Expected, PRODUCT, day};
-use crate::measure::{process_cpu, reset_peak, resident};
+use crate::loans::{BorrowerAction, Borrowers, ExpectedLoanTotals, PRODUCT_ID, day_from_march_offset};
+use crate::measure::{process_cpu, read_resident_memory, reset_peak};
 use crate::payment_file::{FileResult, FileSubmission, process_error};
 pub use crate::plan::FileKind;
-use crate::report::{FileRun, RunReport, rate};
+use crate::report::{FileRun, RunReport, rate_per_second};
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use crate::{NoProgress, ProgressWatch};
 use fen_api::Network;
@@ -34,10 +34,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// The day of March on which loans are disbursed.
-const DISBURSED_ON: u64 = 14;
+const FILE_DISBURSEMENT_DAY: u64 = 14;
 
 /// The due date of their first instalments, in days since 1 March.
-const DUE_ON: u64 = DISBURSED_ON + 31;
+const FIRST_DUE_DAY: u64 = FILE_DISBURSEMENT_DAY + 31;
 
 /// Size of the file that runs alongside online traffic, as a percentage of the timed file.
 const CONCURRENT_FILE_PERCENT: u64 = 25;
@@ -55,30 +55,30 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of accounts used by single transfers.
-const CUSTOMERS: u64 = 1_000;
+const CUSTOMER_COUNT: u64 = 1_000;
 
 impl FileKind {
-    const fn action(self) -> BorrowerAction {
+    const fn borrower_action(self) -> BorrowerAction {
         match self {
             Self::Csv | Self::CreditTransfer => BorrowerAction::Disburse { round: 0 },
             Self::Collection | Self::DirectDebit => BorrowerAction::Repay,
         }
     }
 
-    fn rules(self) -> String {
-        let action = match self.action() {
+    fn rules_text(self) -> String {
+        let action = match self.borrower_action() {
             BorrowerAction::Disburse { .. } => "disburse",
             BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => {
                 "repay"
             }
         };
-        format!("[every]\nact = \"{action}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT}\"\n")
+        format!("[every]\nact = \"{action}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n")
     }
 }
 
 /// The context of a payment file run: the ledger that receives the items, and other access to it.
 struct FileBench<'a> {
-    plan: &'a Plan,
+    plan: &'a BenchmarkPlan,
     borrowers: Borrowers,
     /// The workload of single transfers.
     customers: Workload,
@@ -94,25 +94,30 @@ struct FileBench<'a> {
 /// # Errors
 /// Returns an error if the data directory, the ledger or a process fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
+pub(super) fn run(
+    plan: &BenchmarkPlan,
+    host: RunHost<'_>,
+    reporter: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.validate()?;
     if host.external.is_some() {
         let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
-    let mut report = site.report(plan)?;
+    let mut report = site.initial_report(plan)?;
     let extra = (plan.loans * CONCURRENT_FILE_PERCENT).div_ceil(100);
     let count = plan.loans + extra;
-    let borrowers = Borrowers { seed: plan.seed, base: plan.base(), count, auto_debit: false };
+    let borrowers =
+        Borrowers { seed: plan.seed, base: plan.account_number_offset(), count, auto_debit: false };
     let customers = Workload {
         seed: plan.seed,
-        accounts: CUSTOMERS,
+        accounts: CUSTOMER_COUNT,
         batch: 1,
         ids: IdScheme::Time,
         hot: AccountDistribution::Uniform,
         kinds: TransferMix::Plain,
-        base: plan.base(),
+        base: plan.account_number_offset(),
         crossing: None,
         refused_percent: 0,
         fields: RecordFields::Zero,
@@ -121,7 +126,7 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) 
     let books: &dyn fen_connection::Connection = match &site {
         Deployment::InProcess(ledger, _) => ledger,
         Deployment::Nodes { cluster, .. } | Deployment::External { cluster, .. } => {
-            let client = cluster.client().clone();
+            let client = cluster.next_client().clone();
             network = Network::reach(1, || Ok::<_, LoadError>(client.clone()))?.in_order();
             &network
         }
@@ -149,16 +154,16 @@ impl FileBench<'_> {
         let Self { plan, borrowers, reporter, .. } = self;
         self.open()?;
         let all = 0..borrowers.count;
-        let action = plan.file.action();
+        let action = plan.file.borrower_action();
         if action == BorrowerAction::Repay {
             reporter.step("disburse", borrowers.count);
-            let disbursements = self.generate(FileKind::Csv, "pay-out", all, DISBURSED_ON)?;
-            report.warm_up = self.process(&disbursements)?.progress.taken;
-            self.close(DUE_ON - 1)?;
+            let disbursements = self.generate_file(FileKind::Csv, "pay-out", all, FILE_DISBURSEMENT_DAY)?;
+            report.warm_up = self.process_at_low_priority(&disbursements)?.progress.taken;
+            self.close(FIRST_DUE_DAY - 1)?;
         }
-        let on = if action == BorrowerAction::Repay { DUE_ON } else { DISBURSED_ON };
-        let timed = self.generate(plan.file, "timed", 0..plan.loans, on)?;
-        let extra = self.generate(plan.file, "beside", plan.loans..borrowers.count, on)?;
+        let on = if action == BorrowerAction::Repay { FIRST_DUE_DAY } else { FILE_DISBURSEMENT_DAY };
+        let timed = self.generate_file(plan.file, "timed", 0..plan.loans, on)?;
+        let extra = self.generate_file(plan.file, "beside", plan.loans..borrowers.count, on)?;
 
         self.wait_until_idle();
         reporter.step("online only", BASELINE_DURATION.as_secs());
@@ -166,14 +171,14 @@ impl FileBench<'_> {
             duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)),
             ..self.online_load(None, 0)
         };
-        let baseline = drive(self.site.target(), &baseline_load, &NoProgress)?;
+        let baseline = drive_load(self.site.target(), &baseline_load, &NoProgress)?;
 
         reporter.step("file", plan.loans);
         reset_peak();
         let (client_memory_before, nodes_before, cpu_before) =
-            (resident().current, self.site.usage(), process_cpu());
-        let timed_result = self.process(&timed)?;
-        let (client_memory, usage) = (resident(), self.site.usage());
+            (read_resident_memory().current, self.site.resource_usage(), process_cpu());
+        let timed_result = self.process_at_low_priority(&timed)?;
+        let (client_memory, usage) = (read_resident_memory(), self.site.resource_usage());
         report.cpu_seconds = usage.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
         (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
         if self.site.has_separate_client() {
@@ -183,7 +188,7 @@ impl FileBench<'_> {
             report.rss_peak_bytes += client_memory.peak;
         }
         (report.done, report.seconds) = (timed_result.progress.taken, timed_result.total.as_secs_f64());
-        report.per_second = rate(timed_result.progress.taken, timed_result.total);
+        report.per_second = rate_per_second(timed_result.progress.taken, timed_result.total);
 
         self.wait_until_idle();
         reporter.step("file and online", borrowers.count - plan.loans);
@@ -191,14 +196,14 @@ impl FileBench<'_> {
         let (concurrent, second) = std::thread::scope(|scope| {
             let (online, load) =
                 (self.site.target(), self.online_load(Some(&stop), next_unsent_batch(&baseline)));
-            let concurrent = scope.spawn(move || drive(online, &load, &NoProgress));
-            let second = self.process(&extra);
+            let concurrent = scope.spawn(move || drive_load(online, &load, &NoProgress));
+            let second = self.process_at_low_priority(&extra);
             stop.store(true, Ordering::Relaxed);
             let concurrent =
                 concurrent.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
             Ok::<_, LoadError>((concurrent??, second?))
         })?;
-        report.latency_ms = Some(concurrent.timing.latency());
+        report.latency_ms = Some(concurrent.timing.latency_percentiles());
         report.refused = concurrent.outcomes.counts_by_status();
         report.file = Some(FileRun {
             kind: plan.file.name().to_owned(),
@@ -206,21 +211,21 @@ impl FileBench<'_> {
             check_seconds: timed_result.check.as_secs_f64(),
             memory_bytes: client_memory.peak.saturating_sub(client_memory_before),
             refused: timed_result.progress.refused + second.progress.refused,
-            alone_ms: baseline.timing.latency(),
-            beside_per_second: rate(second.progress.taken, second.total),
+            alone_ms: baseline.timing.latency_percentiles(),
+            beside_per_second: rate_per_second(second.progress.taken, second.total),
         });
         reporter.step("check", 1);
-        self.check(report, [&baseline, &concurrent])
+        self.verify_results(report, [&baseline, &concurrent])
     }
 
     /// Checks that every item was accepted and that every balance matches the files.
-    fn check(&self, report: &mut RunReport, online: [&DriveResult; 2]) -> LoadResult<()> {
-        let mut expected = Expected::new(self.borrowers);
-        expected.add_all(BorrowerAction::Disburse { round: 0 });
-        if self.plan.file.action() == BorrowerAction::Repay {
-            expected.add_all(BorrowerAction::Repay);
+    fn verify_results(&self, report: &mut RunReport, online: [&DriveResult; 2]) -> LoadResult<()> {
+        let mut expected = ExpectedLoanTotals::new(self.borrowers);
+        expected.add_for_all_borrowers(BorrowerAction::Disburse { round: 0 });
+        if self.plan.file.borrower_action() == BorrowerAction::Repay {
+            expected.add_for_all_borrowers(BorrowerAction::Repay);
         }
-        report.faults = expected.compare(self.site.target())?;
+        report.faults = expected.find_mismatches(self.site.target())?;
         let rejected = report.file.as_ref().map_or(0, |file| file.refused);
         if rejected > 0 || report.done != self.plan.loans {
             let (done, items) = (report.done, self.plan.loans);
@@ -236,16 +241,16 @@ impl FileBench<'_> {
 
     /// Creates the product and all accounts, and sets the business date.
     fn open(&self) -> LoadResult<()> {
-        self.site.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.product())))?;
+        self.site.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.loan_product())))?;
         open_accounts(self.site.target(), &self.customers, &NoProgress)?;
         self.reporter.step("accounts", self.borrowers.count);
-        open_all(self.site.target(), self.borrowers.accounts(), self.reporter)?;
-        self.close(DISBURSED_ON - 1)
+        open_account_batches(self.site.target(), self.borrowers.account_batches(), self.reporter)?;
+        self.close(FILE_DISBURSEMENT_DAY - 1)
     }
 
     /// Closes business days, chunk by chunk, up to and including `through`.
     fn close(&self, through: u64) -> LoadResult<()> {
-        let through = BusinessDate::new(day(through).number());
+        let through = BusinessDate::new(day_from_march_offset(through).number());
         while self
             .books
             .business_date()
@@ -273,7 +278,7 @@ impl FileBench<'_> {
     }
 
     /// Generates a file with the items of a range of borrowers.
-    fn generate(
+    fn generate_file(
         &self,
         kind: FileKind,
         name: &'static str,
@@ -290,10 +295,10 @@ impl FileBench<'_> {
     /// Waits for the ledger to flush earlier writes.
     fn wait_until_idle(&self) {
         self.reporter.step("quiet", IDLE_TIMEOUT.as_secs());
-        let (started, mut written) = (Instant::now(), self.site.usage().written);
+        let (started, mut written) = (Instant::now(), self.site.resource_usage().written);
         while started.elapsed() < IDLE_TIMEOUT {
             std::thread::sleep(IDLE_INTERVAL);
-            let before = std::mem::replace(&mut written, self.site.usage().written);
+            let before = std::mem::replace(&mut written, self.site.resource_usage().written);
             if written.saturating_sub(before) < IDLE_WRITTEN_BYTES_MAX {
                 return;
             }
@@ -302,15 +307,15 @@ impl FileBench<'_> {
     }
 
     /// Processes a file, from reading it to its last outcome.
-    fn process(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
+    fn process_at_low_priority(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
         run_at_low_priority(|| self.process_file(generated))
     }
 
     fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
         let GeneratedFile { kind, name, path, on, .. } = generated;
-        let (rules, store) = (&kind.rules(), &self.directory.join("file-store"));
-        let file = FileSubmission { path, name, rules, today: day(*on), store };
-        file.process(self.books, &|count| self.reporter.done(count))
+        let (rules, store) = (&kind.rules_text(), &self.directory.join("file-store"));
+        let file = FileSubmission { path, name, rules, today: day_from_march_offset(*on), store };
+        file.process_file(self.books, &|count| self.reporter.done(count))
     }
 }
 
@@ -333,8 +338,8 @@ struct BorrowerLine {
     daily_rate: u64,
 }
 
-fn line(borrowers: Borrowers, action: BorrowerAction, number: u64) -> BorrowerLine {
-    let terms = borrowers.terms(number);
+fn borrower_line(borrowers: Borrowers, action: BorrowerAction, number: u64) -> BorrowerLine {
+    let terms = borrowers.first_loan_terms(number);
     let amount =
         if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
     BorrowerLine {
@@ -355,7 +360,9 @@ fn write_file(
     on: u64,
 ) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
-    let lines = |numbers: Range<u64>| numbers.map(move |number| line(borrowers, kind.action(), number));
+    let lines = |numbers: Range<u64>| {
+        numbers.map(move |number| borrower_line(borrowers, kind.borrower_action(), number))
+    };
     match kind {
         FileKind::Csv => {
             writeln!(out, "id,credit_account,loan_id,amount,periods,daily_rate")?;
@@ -391,7 +398,7 @@ fn write_pain_message<I: Iterator<Item = BorrowerLine>>(
     } else {
         ("pain.001.001.09", "CstmrCdtTrfInitn")
     };
-    let (first, count, on) = (numbers.start, numbers.end - numbers.start, day(on));
+    let (first, count, on) = (numbers.start, numbers.end - numbers.start, day_from_march_offset(on));
     writeln!(
         out,
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:{name}\">\
@@ -408,7 +415,7 @@ fn write_pain_message<I: Iterator<Item = BorrowerLine>>(
     } else {
         writeln!(
             out,
-            "<PmtMtd>TRF</PmtMtd><PmtTpInf><LclInstrm><Prtry>{PRODUCT}</Prtry></LclInstrm>\
+            "<PmtMtd>TRF</PmtMtd><PmtTpInf><LclInstrm><Prtry>{PRODUCT_ID}</Prtry></LclInstrm>\
              <CtgyPurp><Cd>LOAN</Cd></CtgyPurp></PmtTpInf><ReqdExctnDt><Dt>{on}</Dt></ReqdExctnDt><Dbtr><Nm>Bank</Nm></Dbtr>\
              <DbtrAcct><Id><Othr><Id>9</Id></Othr></Id></DbtrAcct><DbtrAgt>{agent}</DbtrAgt>"
         )?;
@@ -447,8 +454,13 @@ mod tests {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());
             let seconds_max = Some(Duration::from_millis(50));
-            let plan =
-                Plan { loans: 400, data, file, duration_max: seconds_max, ..Plan::of(Scenario::Batch) };
+            let plan = BenchmarkPlan {
+                loans: 400,
+                data,
+                file,
+                duration_max: seconds_max,
+                ..BenchmarkPlan::for_scenario(Scenario::Batch)
+            };
             let host = RunHost { program: Path::new("fen"), external: None };
             let report = run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new(), "{file:?}");

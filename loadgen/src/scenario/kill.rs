@@ -5,12 +5,12 @@
 //! continue the load, so requests in flight at the kill are retried with the same ids, and verification
 //! proves that each was applied once.
 
-use super::{Plan, Scenario};
+use super::{BenchmarkPlan, Scenario};
 use crate::ProgressWatch;
-use crate::drive::{DriveResult, LoadConfig, drive};
+use crate::drive::{DriveResult, LoadConfig, drive_load};
 use crate::error::{LoadError, LoadResult};
 use crate::report::RunReport;
-use crate::target::Cluster;
+use crate::target::ClusterTarget;
 use fen_cluster::local::LocalCluster;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -49,7 +49,7 @@ impl<'a> ResponseTracker<'a> {
         (tracker, receiver)
     }
 
-    fn now(&self) -> u64 {
+    fn elapsed_us(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
@@ -64,7 +64,7 @@ impl<'a> ResponseTracker<'a> {
     }
 
     /// Wakes the thread that waits for the halfway point.
-    pub(super) fn signal(&self) {
+    pub(super) fn signal_halfway(&self) {
         if let Some(sender) = self.reached.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take() {
             // The receiver is gone if the run has failed.
             let _ignored = sender.send(());
@@ -80,12 +80,12 @@ impl ProgressWatch for ResponseTracker<'_> {
     fn done(&self, count: u64) {
         self.progress.done(count);
         if self.done.fetch_add(count, Ordering::Relaxed) + count >= self.half {
-            self.signal();
+            self.signal_halfway();
         }
     }
 
     fn batch_completed(&self, _batch: u64) {
-        let now = self.now();
+        let now = self.elapsed_us();
         let gap = now.saturating_sub(self.last_response_us.swap(now, Ordering::Relaxed));
         self.longest_gap_us.fetch_max(gap, Ordering::Relaxed);
     }
@@ -93,9 +93,9 @@ impl ProgressWatch for ResponseTracker<'_> {
 
 /// Drives the load and kills the leader, or all nodes, halfway through.
 pub(super) fn kill_mid_load(
-    plan: &Plan,
+    plan: &BenchmarkPlan,
     processes: &mut LocalCluster,
-    cluster: &Cluster,
+    cluster: &ClusterTarget,
     load: &LoadConfig<'_>,
     report: &mut RunReport,
     progress: &dyn ProgressWatch,
@@ -103,8 +103,8 @@ pub(super) fn kill_mid_load(
     let (tracker, halfway) = ResponseTracker::new(plan.transfers / 2, progress);
     let result = std::thread::scope(|scope| {
         let driver = scope.spawn(|| {
-            let result = drive(cluster, load, &tracker);
-            tracker.signal();
+            let result = drive_load(cluster, load, &tracker);
+            tracker.signal_halfway();
             result
         });
         let waited = halfway.recv();
@@ -116,7 +116,7 @@ pub(super) fn kill_mid_load(
         result?
     })?;
     // Verification queries every replica.
-    (0..processes.size()).try_for_each(|index| processes.start_node(index))?;
+    (0..processes.node_count()).try_for_each(|index| processes.start_node(index))?;
     if plan.scenario == Scenario::Restart {
         report.ready_ms = Some(tracker.gap_ms());
     } else {
@@ -126,30 +126,30 @@ pub(super) fn kill_mid_load(
 }
 
 fn kill_leader_or_all_nodes(
-    plan: &Plan,
+    plan: &BenchmarkPlan,
     processes: &mut LocalCluster,
-    cluster: &Cluster,
+    cluster: &ClusterTarget,
     tracker: &ResponseTracker<'_>,
 ) -> LoadResult<()> {
     if plan.scenario == Scenario::Restart {
         tracker.reset_gap();
-        (0..processes.size()).for_each(|index| processes.kill(index));
-        return (0..processes.size()).try_for_each(|index| Ok(processes.start_node(index)?));
+        (0..processes.node_count()).for_each(|index| processes.kill_node(index));
+        return (0..processes.node_count()).try_for_each(|index| Ok(processes.start_node(index)?));
     }
-    leader(processes, cluster, tracker).map(|_| ())
+    kill_leader(processes, cluster, tracker).map(|_| ())
 }
 
 /// Kills the first shard's leader and returns its index.
-pub(super) fn leader(
+pub(super) fn kill_leader(
     processes: &mut LocalCluster,
-    cluster: &Cluster,
+    cluster: &ClusterTarget,
     tracker: &ResponseTracker<'_>,
 ) -> LoadResult<usize> {
-    let leader = cluster.leader(FIRST_SHARD)?;
-    let index = (0..processes.size()).find(|index| processes.node(*index).0 == leader);
+    let leader = cluster.wait_for_leader(FIRST_SHARD)?;
+    let index = (0..processes.node_count()).find(|index| processes.node_details(*index).0 == leader);
     let index = index
         .ok_or_else(|| LoadError::Process(format!("leader node {leader} was not started by this run")))?;
     tracker.reset_gap();
-    processes.kill(index);
+    processes.kill_node(index);
     Ok(index)
 }

@@ -8,16 +8,19 @@
 
 pub(crate) mod runner;
 
-use super::{Plan, events_max};
+use super::{BenchmarkPlan, events_max};
 use crate::check;
 use crate::deployment::Deployment;
-use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
+use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DUE_DAYS, Expected, day};
-use crate::measure::{process_cpu, ratio, to_f64};
-use crate::report::{DayEnd, RunReport, rate, rounded};
+use crate::loans::{
+    BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DUE_DAYS, ExpectedLoanTotals,
+    day_from_march_offset,
+};
+use crate::measure::{process_cpu, ratio_or_zero, to_f64};
+use crate::report::{DayEnd, RunReport, rate_per_second, round_to_tenth};
 use crate::target::Target;
-use crate::timing::Timing;
+use crate::timing::ResponseTimings;
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use crate::{NoProgress, ProgressWatch};
 use fen_book::loan::day_end::DayEndReply;
@@ -38,11 +41,11 @@ pub(super) const BACKGROUND_RATE: u64 = 1_000;
 
 /// Number of accounts used by background transfers. The same number of employer and shop accounts follows
 /// them.
-const CUSTOMERS: u64 = 1_000;
+const CUSTOMER_COUNT: u64 = 1_000;
 
 /// The context of a loan scenario run.
 pub(super) struct LendingRun<'a> {
-    pub(super) plan: &'a Plan,
+    pub(super) plan: &'a BenchmarkPlan,
     pub(super) site: &'a Deployment,
     pub(super) borrowers: Borrowers,
     pub(super) progress: &'a dyn ProgressWatch,
@@ -50,23 +53,23 @@ pub(super) struct LendingRun<'a> {
 
 /// The expected state, accumulated from the responses.
 pub(super) struct LendingTally {
-    borrowers: Expected,
+    borrowers: ExpectedLoanTotals,
     /// The expected state of the background customer transfers.
-    customers: check::Expected,
+    customers: check::ExpectedLedger,
     /// The number of the next background transfer.
     next: u64,
 }
 
 /// Returns the workload of background transfers.
-pub(super) fn background_workload(plan: &Plan) -> Workload {
+pub(super) fn background_workload(plan: &BenchmarkPlan) -> Workload {
     Workload {
         seed: plan.seed,
-        accounts: CUSTOMERS,
+        accounts: CUSTOMER_COUNT,
         batch: 1,
         ids: IdScheme::Time,
         hot: AccountDistribution::Uniform,
         kinds: TransferMix::Plain,
-        base: plan.base(),
+        base: plan.account_number_offset(),
         crossing: None,
         refused_percent: 0,
         fields: RecordFields::Zero,
@@ -76,7 +79,7 @@ pub(super) fn background_workload(plan: &Plan) -> Workload {
 impl LendingRun<'_> {
     /// Creates the product, the borrowers' accounts and all other accounts.
     fn open(&self) -> LoadResult<()> {
-        let put = LoanCommand::PutProduct(Box::new(self.borrowers.product()));
+        let put = LoanCommand::PutProduct(Box::new(self.borrowers.loan_product()));
         let LoanReply::Product(outcome) = self.site.target().loan(&put)? else {
             return Err(LoadError::Process("unexpected response to a product command".to_owned()));
         };
@@ -86,21 +89,21 @@ impl LendingRun<'_> {
                 outcome.status.name()
             )));
         }
-        let others = Workload { accounts: 2 * CUSTOMERS, ..background_workload(self.plan) };
+        let others = Workload { accounts: 2 * CUSTOMER_COUNT, ..background_workload(self.plan) };
         open_accounts(self.site.target(), &others, &NoProgress)?;
         self.progress.step("accounts", self.plan.loans);
-        open_all(self.site.target(), self.borrowers.accounts(), self.progress)
+        open_account_batches(self.site.target(), self.borrowers.account_batches(), self.progress)
     }
 
     /// Returns the commands for an action by some borrowers on a business date, given in days since 1 March.
-    pub(super) fn commands(
+    pub(super) fn build_commands(
         &self,
         action: BorrowerAction,
         on: u64,
         selection: BorrowerRange,
     ) -> BorrowerCommands {
         let batch = if action.is_loan_command() { self.plan.batch } else { events_max() };
-        let others = (self.plan.base() + CUSTOMERS, CUSTOMERS);
+        let others = (self.plan.account_number_offset() + CUSTOMER_COUNT, CUSTOMER_COUNT);
         BorrowerCommands {
             borrowers: self.borrowers,
             action,
@@ -123,15 +126,15 @@ impl LendingRun<'_> {
             clients: self.plan.clients,
             in_flight: self.plan.in_flight,
             first: 0,
-            end: commands.batches(),
+            end: commands.batch_count(),
             stride: 1,
             rate: self.plan.rate,
             duration_max: None,
             stop: None,
             reads: false,
         };
-        let result = drive(self.site.target(), &load, progress)?;
-        tally.borrowers.add(commands, &result.outcomes);
+        let result = drive_load(self.site.target(), &load, progress)?;
+        tally.borrowers.add_commands(commands, &result.outcomes);
         Ok(result)
     }
 
@@ -141,7 +144,7 @@ impl LendingRun<'_> {
     }
 
     /// Runs `work` while customers pay each other `rate` times per second.
-    pub(super) fn with_background<T>(
+    pub(super) fn with_background_transfers<T>(
         &self,
         rate: u64,
         tally: &mut LendingTally,
@@ -150,8 +153,8 @@ impl LendingRun<'_> {
         let (stream, first) = (tally.customers.workload(), tally.next);
         let (output, background) =
             with_background_load(self.site.target(), (&stream, first), rate, || work(tally))?;
-        for batch in background.batches() {
-            tally.customers.add(batch, &background.outcomes);
+        for batch in background.sent_batch_numbers() {
+            tally.customers.add_batch(batch, &background.outcomes);
             tally.next = tally.next.max(batch + 1);
         }
         Ok((output, background))
@@ -160,30 +163,30 @@ impl LendingRun<'_> {
     /// Disburses every borrower's first loan over the course of March, has the insolvent borrowers spend it,
     /// and closes March.
     pub(super) fn run_march(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
-        let before = self.site.usage().resident;
+        let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
         for march_day in 0..DUE_DAYS {
             self.begin_day(march_day)?;
-            let selection = BorrowerRange::of_day(&self.borrowers, march_day);
+            let selection = BorrowerRange::disbursed_on_day(&self.borrowers, march_day);
             let disbursements = self.send(
-                &self.commands(BorrowerAction::Disburse { round: 0 }, march_day, selection),
+                &self.build_commands(BorrowerAction::Disburse { round: 0 }, march_day, selection),
                 tally,
                 self.progress,
             )?;
             report.warm_up += disbursements.created;
-            self.send(&self.commands(BorrowerAction::Spend, march_day, selection), tally, &NoProgress)?;
+            self.send(&self.build_commands(BorrowerAction::Spend, march_day, selection), tally, &NoProgress)?;
         }
         self.close(DUE_DAYS)?;
         self.measure_memory(report, before);
         Ok(())
     }
 
-    fn disburse_all(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
+    fn measure_disbursements(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
         self.begin_day(DISBURSEMENT_DAY)?;
-        let before = self.site.usage().resident;
+        let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
         let meter = CpuMeter::start(self.site);
-        let commands = self.commands(
+        let commands = self.build_commands(
             BorrowerAction::Disburse { round: 0 },
             DISBURSEMENT_DAY,
             BorrowerRange::all(&self.borrowers),
@@ -194,19 +197,20 @@ impl LendingRun<'_> {
         Ok(())
     }
 
-    fn repay_all(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
+    fn measure_repayments(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
         self.begin_day(DISBURSEMENT_DAY)?;
-        let before = self.site.usage().resident;
+        let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
         let all = BorrowerRange::all(&self.borrowers);
-        let disbursements = self.commands(BorrowerAction::Disburse { round: 0 }, DISBURSEMENT_DAY, all);
+        let disbursements = self.build_commands(BorrowerAction::Disburse { round: 0 }, DISBURSEMENT_DAY, all);
         report.warm_up = self.send(&disbursements, tally, self.progress)?.created;
         self.progress.step("day-ends", 1);
         let due_on = DISBURSEMENT_DAY + 31;
         self.close(due_on - 1)?;
         self.progress.step("repay", self.plan.loans);
         let meter = CpuMeter::start(self.site);
-        let result = self.send(&self.commands(BorrowerAction::Repay, due_on, all), tally, self.progress)?;
+        let result =
+            self.send(&self.build_commands(BorrowerAction::Repay, due_on, all), tally, self.progress)?;
         fill_report(report, &result, &meter, self.site);
         self.measure_memory(report, before);
         Ok(())
@@ -216,9 +220,10 @@ impl LendingRun<'_> {
     /// their due date.
     fn disburse_for_one_due_date(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
         self.begin_day(DISBURSEMENT_DAY)?;
-        let before = self.site.usage().resident;
+        let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
-        let commands = |action| self.commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
+        let commands =
+            |action| self.build_commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
         report.warm_up =
             self.send(&commands(BorrowerAction::Disburse { round: 0 }), tally, self.progress)?.created;
         self.send(&commands(BorrowerAction::Spend), tally, &NoProgress)?;
@@ -239,7 +244,7 @@ impl LendingRun<'_> {
         };
         self.progress.step("day-ends", days.end() + 1 - days.start());
         let meter = CpuMeter::start(self.site);
-        let (closed, background) = self.with_background(BACKGROUND_RATE, tally, |_| {
+        let (closed, background) = self.with_background_transfers(BACKGROUND_RATE, tally, |_| {
             let close = |april_day| {
                 let closed = self.close(DUE_DAYS + april_day);
                 self.progress.done(1);
@@ -247,10 +252,11 @@ impl LendingRun<'_> {
             };
             days.map(close).collect::<LoadResult<Vec<ClosedDay>>>()
         })?;
-        (report.cpu_seconds, report.cpu_client_seconds) = meter.end(self.site, &background);
+        (report.cpu_seconds, report.cpu_client_seconds) =
+            meter.total_and_client_seconds(self.site, &background);
         tally.record_collections(collected_days);
         summarize_day_ends(report, &closed);
-        report.latency_ms = Some(background.timing.latency());
+        report.latency_ms = Some(background.timing.latency_percentiles());
         report.refused = background.outcomes.counts_by_status();
         add_series(report, &background.timing);
         Ok(())
@@ -266,10 +272,11 @@ impl LendingRun<'_> {
     }
 
     fn measure_memory(&self, report: &mut RunReport, before: u64) {
-        let usage = self.site.usage();
+        let usage = self.site.resource_usage();
         (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
         let growth_bytes = usage.resident.saturating_sub(report.rss_empty_bytes.min(before));
-        report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), to_f64(self.plan.loans)));
+        report.rss_bytes_per_account =
+            round_to_tenth(ratio_or_zero(to_f64(growth_bytes), to_f64(self.plan.loans)));
     }
 }
 
@@ -277,7 +284,7 @@ impl LendingTally {
     /// Records that `days` days of April are closed. Day-end makes the day's final collection attempt, so
     /// instalments due on the last closed day are included.
     pub(super) fn record_collections(&mut self, days: u64) {
-        (0..days).for_each(|march_day| self.borrowers.collect(march_day));
+        (0..days).for_each(|march_day| self.borrowers.add_collected_instalments(march_day));
     }
 }
 
@@ -302,7 +309,7 @@ pub(super) fn with_background_load<T>(
         reads: false,
     };
     std::thread::scope(|scope| {
-        let background = scope.spawn(|| drive(target, &load, &NoProgress));
+        let background = scope.spawn(|| drive_load(target, &load, &NoProgress));
         let output = work();
         stop.store(true, Ordering::Relaxed);
         let background =
@@ -335,7 +342,7 @@ pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
 
 /// Returns the business date for a number of days since 1 March.
 pub(crate) fn business_date(march_day: u64) -> BusinessDate {
-    BusinessDate::new(day(march_day).number())
+    BusinessDate::new(day_from_march_offset(march_day).number())
 }
 
 /// Measures CPU time from a starting point.
@@ -347,12 +354,12 @@ pub(super) struct CpuMeter {
 impl CpuMeter {
     /// Starts measuring now.
     pub(super) fn start(site: &Deployment) -> Self {
-        Self { ledger: site.usage().cpu, client: process_cpu() }
+        Self { ledger: site.resource_usage().cpu, client: process_cpu() }
     }
 
     /// Returns the total CPU seconds and the clients' share of them.
-    pub(super) fn end(&self, site: &Deployment, result: &DriveResult) -> (f64, f64) {
-        let ledger = site.usage().cpu.saturating_sub(self.ledger).as_secs_f64();
+    pub(super) fn total_and_client_seconds(&self, site: &Deployment, result: &DriveResult) -> (f64, f64) {
+        let ledger = site.resource_usage().cpu.saturating_sub(self.ledger).as_secs_f64();
         if !site.has_separate_client() {
             return (ledger, result.client_cpu.as_secs_f64());
         }
@@ -370,16 +377,16 @@ pub(crate) struct ClosedDay {
 }
 
 fn fill_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, site: &Deployment) {
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(site, result);
+    (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(site, result);
     report.done = result.created;
     report.seconds = result.elapsed.as_secs_f64();
-    report.per_second = rate(result.created, result.elapsed);
-    report.latency_ms = Some(result.timing.latency());
+    report.per_second = rate_per_second(result.created, result.elapsed);
+    report.latency_ms = Some(result.timing.latency_percentiles());
     report.refused = result.outcomes.counts_by_status();
     add_series(report, &result.timing);
 }
 
-pub(super) fn add_series(report: &mut RunReport, timing: &Timing) {
+pub(super) fn add_series(report: &mut RunReport, timing: &ResponseTimings) {
     report.per_second_series = timing.per_second();
     report.slices = timing.slices().to_vec();
 }
@@ -389,7 +396,7 @@ pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[ClosedDay]) {
     let elapsed: Duration = closed.iter().map(|day| day.elapsed).sum();
     report.done = closed.iter().map(|day| day.loans).sum();
     report.seconds = elapsed.as_secs_f64();
-    report.per_second = rate(report.done, elapsed);
+    report.per_second = rate_per_second(report.done, elapsed);
     let mut durations: Vec<Duration> = closed.iter().map(|day| day.elapsed).collect();
     durations.sort_unstable();
     let milliseconds =
@@ -415,7 +422,12 @@ mod tests {
     fn every_loan_is_collected_when_all_are_due_on_one_day() {
         let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
         let data = Some(data_dir.path().to_owned());
-        let plan = Plan { loans: 300, all_due: true, data, ..Plan::of(Scenario::DayEnd) };
+        let plan = BenchmarkPlan {
+            loans: 300,
+            all_due: true,
+            data,
+            ..BenchmarkPlan::for_scenario(Scenario::DayEnd)
+        };
         let report = run(&plan, RunHost { program: Path::new("fen"), external: None }, &NoProgress).unwrap();
         assert_eq!(report.faults, Vec::<String>::new());
         assert_eq!(report.day_end.map(|closed| (closed.days, closed.loans)), Some((2, 600)));
@@ -426,7 +438,8 @@ mod tests {
         for scenario in [Scenario::Disburse, Scenario::Repay, Scenario::DayEnd, Scenario::Shenzhen] {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());
-            let plan = Plan { loans: 500, clients: 2, data, ..Plan::of(scenario) };
+            let plan =
+                BenchmarkPlan { loans: 500, clients: 2, data, ..BenchmarkPlan::for_scenario(scenario) };
             let host = RunHost { program: Path::new("fen"), external: None };
             let report = run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new(), "{scenario:?}");

@@ -1,16 +1,16 @@
 //! The transfer scenarios: large batches, single transfers, and pending transfers with concurrent reads.
 
-use super::{Plan, Scenario, finalize_report, kill, measure_disk};
+use super::{BenchmarkPlan, Scenario, finalize_report, kill, measure_disk};
 use crate::ProgressWatch;
-use crate::check::Expected;
+use crate::check::ExpectedLedger;
 use crate::clients;
 use crate::deployment::{Deployment, RunHost};
-use crate::drive::{DriveResult, LoadConfig, drive, open_accounts};
+use crate::drive::{DriveResult, LoadConfig, drive_load, open_accounts};
 use crate::error::LoadResult;
-use crate::measure::{loopback_bytes, process_cpu, ratio, to_f64, wait_for_background_work};
+use crate::measure::{loopback_bytes, process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
 use crate::overdrafts::open_accounts_with_limits;
 use crate::plan::BalanceRule;
-use crate::report::{RunReport, rate, rounded};
+use crate::report::{RunReport, rate_per_second, round_to_tenth};
 use crate::workload::Workload;
 
 /// Runs a scenario from an empty ledger through to verification.
@@ -18,14 +18,18 @@ use crate::workload::Workload;
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
+pub(super) fn run(
+    plan: &BenchmarkPlan,
+    host: RunHost<'_>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.validate()?;
     let site = Deployment::open(plan, host)?;
     site.check_unused(plan)?;
-    let mut report = site.report(plan)?;
+    let mut report = site.initial_report(plan)?;
     let workload = plan.workload();
 
-    report.rss_empty_bytes = site.usage().resident;
+    report.rss_empty_bytes = site.resource_usage().resident;
     if plan.balances == BalanceRule::OverdraftLimit {
         open_accounts_with_limits(site.target(), &workload, progress)?;
         report.setting.push_str("; every debit is checked against a balance limit");
@@ -33,35 +37,37 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         open_accounts(site.target(), &workload, progress)?;
     }
     if site.data_dir().is_some() {
-        let growth_bytes = site.usage().resident.saturating_sub(report.rss_empty_bytes);
+        let growth_bytes = site.resource_usage().resident.saturating_sub(report.rss_empty_bytes);
         let records = to_f64(plan.accounts) * f64::from(plan.replicas);
-        report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), records));
+        report.rss_bytes_per_account = round_to_tenth(ratio_or_zero(to_f64(growth_bytes), records));
     }
-    let duration_max = plan.duration().map(|duration| duration / 10).or(plan.duration_max);
+    let duration_max = plan.fixed_duration().map(|duration| duration / 10).or(plan.duration_max);
     let warm_up = LoadConfig { end: plan.warm_up_batches(), duration_max, ..load(plan, &workload) };
     // The number of transfers in a run of fixed duration is not known in advance.
-    let total = if plan.duration().is_some() { 0 } else { plan.transfers };
+    let total = if plan.fixed_duration().is_some() { 0 } else { plan.transfers };
     progress.step("warm-up", total / 10);
-    let warm_up = drive(site.target(), &warm_up, progress)?;
-    let first = warm_up.batches().count() as u64;
-    let load = LoadConfig { first, end: first + plan.batches(), ..load(plan, &workload) };
+    let warm_up = drive_load(site.target(), &warm_up, progress)?;
+    let first = warm_up.sent_batch_numbers().count() as u64;
+    let load = LoadConfig { first, end: first + plan.batch_count(), ..load(plan, &workload) };
 
     progress.step(plan.scenario.name(), total);
-    let (before, client_before, sent_before) = (site.usage(), process_cpu(), loopback_bytes());
+    let (before, client_before, sent_before) = (site.resource_usage(), process_cpu(), loopback_bytes());
     let result = match (&site, plan.scenario) {
         (Deployment::Nodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
             let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
             kill::kill_mid_load(plan, &mut processes, cluster, &load, &mut report, progress)?
         }
-        (site, _) if plan.processes > 1 => clients::drive(host.program, site, plan, &load, progress)?,
-        (site, _) => drive(site.target(), &load, progress)?,
+        (site, _) if plan.processes > 1 => {
+            clients::drive_with_processes(host.program, site, plan, &load, progress)?
+        }
+        (site, _) => drive_load(site.target(), &load, progress)?,
     };
-    let usage = site.usage();
+    let usage = site.resource_usage();
     fill_report(&mut report, &warm_up, &result);
     let own_cpu = process_cpu().saturating_sub(client_before);
     let sent = loopback_bytes().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
     progress.step("background", 1);
-    let (background, settled) = wait_for_background_work(u32::from(plan.replicas), || site.usage());
+    let (background, settled) = wait_for_background_work(u32::from(plan.replicas), || site.resource_usage());
     report.cpu_seconds = settled.cpu.saturating_sub(before.cpu).as_secs_f64();
     report.cpu_background_seconds = settled.cpu.saturating_sub(usage.cpu).as_secs_f64();
     report.background_seconds = background.as_secs_f64();
@@ -70,20 +76,20 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         report.cpu_client_seconds = clients.as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
         report.network_bytes_per_record =
-            sent.map(|sent| rounded(ratio(to_f64(sent), to_f64(result.created))));
+            sent.map(|sent| round_to_tenth(ratio_or_zero(to_f64(sent), to_f64(result.created))));
     }
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
 
     progress.step("check", 1);
-    let expected = expected(&workload, &[&warm_up, &result]);
+    let expected = build_expected_state(&workload, &[&warm_up, &result]);
     let expected = if site.data_dir().is_some() { expected } else { expected.in_shared_ledger() };
-    report.faults = expected.compare(site.target())?;
+    report.faults = expected.find_mismatches(site.target())?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, expected.created());
     Ok(report)
 }
 
-fn load<'a>(plan: &Plan, workload: &'a Workload) -> LoadConfig<'a> {
+fn load<'a>(plan: &BenchmarkPlan, workload: &'a Workload) -> LoadConfig<'a> {
     LoadConfig {
         stream: workload,
         clients: plan.clients,
@@ -102,10 +108,10 @@ pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result:
     report.warm_up = warm_up.created;
     report.done = result.created;
     report.seconds = result.elapsed.as_secs_f64();
-    report.per_second = rate(result.created, result.elapsed);
-    report.latency_ms = Some(result.timing.latency());
-    report.reads = result.reads.count();
-    report.read_latency_ms = (report.reads > 0).then(|| result.reads.latency());
+    report.per_second = rate_per_second(result.created, result.elapsed);
+    report.latency_ms = Some(result.timing.latency_percentiles());
+    report.reads = result.reads.response_count();
+    report.read_latency_ms = (report.reads > 0).then(|| result.reads.latency_percentiles());
     report.cpu_client_seconds = result.client_cpu.as_secs_f64();
     report.refused = result.outcomes.counts_by_status();
     report.per_second_series = result.timing.per_second();
@@ -113,11 +119,11 @@ pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result:
 }
 
 /// Returns the expected ledger state, derived from the responses.
-fn expected(workload: &Workload, runs: &[&DriveResult]) -> Expected {
-    let mut expected = Expected::new(*workload);
+fn build_expected_state(workload: &Workload, runs: &[&DriveResult]) -> ExpectedLedger {
+    let mut expected = ExpectedLedger::new(*workload);
     for result in runs {
-        for batch in result.batches() {
-            expected.add(batch, &result.outcomes);
+        for batch in result.sent_batch_numbers() {
+            expected.add_batch(batch, &result.outcomes);
         }
     }
     expected
@@ -139,7 +145,7 @@ mod tests {
         ];
         for (scenario, clients, transfers) in runs {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
-            let plan = Plan {
+            let plan = BenchmarkPlan {
                 accounts: 1_000,
                 transfers,
                 clients,
@@ -150,7 +156,7 @@ mod tests {
                     BalanceRule::Unlimited
                 },
                 data: Some(data_dir.path().to_owned()),
-                ..Plan::of(scenario)
+                ..BenchmarkPlan::for_scenario(scenario)
             };
             let host = RunHost { program: Path::new("fen"), external: None };
             let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();

@@ -1,11 +1,11 @@
 //! The receivables scenario: claims are confirmed, then shares of them are transferred as fast as possible.
 
-use super::{Plan, finalize_report, measure_disk, posting};
+use super::{BenchmarkPlan, finalize_report, measure_disk, posting};
 use crate::deployment::{Deployment, RunHost};
-use crate::drive::{LoadConfig, drive, open_accounts};
+use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::process_cpu;
-use crate::receivables::{Assignments, Expected};
+use crate::receivables::{AssignmentStream, ExpectedHoldings};
 use crate::report::RunReport;
 use crate::stream::CommandStream;
 use crate::{NoProgress, ProgressWatch};
@@ -15,16 +15,24 @@ use crate::{NoProgress, ProgressWatch};
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
+pub(super) fn run(
+    plan: &BenchmarkPlan,
+    host: RunHost<'_>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.validate()?;
     let site = Deployment::open(plan, host)?;
-    let mut report = site.report(plan)?;
-    report.rss_empty_bytes = site.usage().resident;
+    let mut report = site.initial_report(plan)?;
+    report.rss_empty_bytes = site.resource_usage().resident;
     open_accounts(site.target(), &plan.workload(), progress)?;
-    let assignments =
-        Assignments { seed: plan.seed, base: plan.base(), accounts: plan.accounts, batch: plan.batch };
+    let assignments = AssignmentStream {
+        seed: plan.seed,
+        base: plan.account_number_offset(),
+        accounts: plan.accounts,
+        batch: plan.batch,
+    };
     progress.step("confirm", assignments.receivable_count());
-    for body in assignments.confirmations() {
+    for body in assignments.confirmation_batches() {
         let mut rejected = Vec::new();
         assignments.check_reply(&site.target().submit(body)?.wait()?, &mut rejected)?;
         if let Some((_, status)) = rejected.first() {
@@ -45,11 +53,11 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         reads: false,
     };
     let first = plan.warm_up_batches();
-    let warm_up = drive(site.target(), &load(0, first), &NoProgress)?;
+    let warm_up = drive_load(site.target(), &load(0, first), &NoProgress)?;
     progress.step(plan.scenario.name(), plan.transfers);
-    let (before, client_before) = (site.usage(), process_cpu());
-    let result = drive(site.target(), &load(first, first + plan.batches()), progress)?;
-    let usage = site.usage();
+    let (before, client_before) = (site.resource_usage(), process_cpu());
+    let result = drive_load(site.target(), &load(first, first + plan.batch_count()), progress)?;
+    let usage = site.resource_usage();
     posting::fill_report(&mut report, &warm_up, &result);
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
     if site.has_separate_client() {
@@ -59,12 +67,12 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
 
     progress.step("check", 1);
-    let mut expected = Expected::new(assignments);
+    let mut expected = ExpectedHoldings::new(assignments);
     for run in [&warm_up, &result] {
-        run.batches().for_each(|batch| expected.add(batch, &run.outcomes));
+        run.sent_batch_numbers().for_each(|batch| expected.add_batch(batch, &run.outcomes));
     }
     site.target().audit(&mut report.faults)?;
-    report.faults.extend(expected.compare(site.target())?);
+    report.faults.extend(expected.find_mismatches(site.target())?);
     finalize_report(&mut report);
     measure_disk(&mut report, site, warm_up.created + result.created);
     Ok(report)

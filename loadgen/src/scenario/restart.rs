@@ -6,13 +6,13 @@
 //! Every batch whose number came through the pipe must exist; a batch that was in flight must exist either
 //! completely or not at all.
 
-use super::{Plan, measure_directory};
-use crate::check::Expected;
-use crate::drive::{LoadConfig, drive, open_accounts};
+use super::{BenchmarkPlan, measure_directory};
+use crate::check::ExpectedLedger;
+use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
-use crate::measure::resident;
+use crate::measure::read_resident_memory;
 use crate::rejections::RejectionCounts;
-use crate::report::{RunReport, rate};
+use crate::report::{RunReport, rate_per_second};
 use crate::run_dir::RunDir;
 use crate::{NoProgress, ProgressWatch};
 use fen_ledger::Ledger;
@@ -34,7 +34,7 @@ pub enum RestartRole {
 }
 
 /// Builds the command that runs `program` in one role of the plan on a directory.
-fn command(program: &Path, plan: &Plan, part: RestartRole, data_dir: &Path) -> Command {
+fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, data_dir: &Path) -> Command {
     let part = match part {
         RestartRole::Load => "load",
         RestartRole::Reopen => "reopen",
@@ -61,10 +61,10 @@ fn command(program: &Path, plan: &Plan, part: RestartRole, data_dir: &Path) -> C
 ///
 /// # Errors
 /// Returns an error if the ledger fails.
-pub fn run_role(part: RestartRole, plan: &Plan, data_dir: &Path) -> LoadResult<()> {
+pub fn run_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     match part {
         RestartRole::Load => send(plan, data_dir),
-        RestartRole::Reopen => reopen(plan, data_dir),
+        RestartRole::Reopen => reopen_and_report(plan, data_dir),
     }
 }
 
@@ -82,7 +82,7 @@ impl ProgressWatch for StdoutAckWriter {
 }
 
 /// Sends batches, stopping at twice the requested amount in case the process is never killed.
-fn send(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
+fn send(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     let ledger = Ledger::open(data_dir)?;
     open_accounts(&ledger, &plan.workload(), &NoProgress)?;
     let load = LoadConfig {
@@ -90,33 +90,33 @@ fn send(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
         clients: plan.clients,
         in_flight: plan.in_flight,
         first: 0,
-        end: plan.batches() * 2 + 64,
+        end: plan.batch_count() * 2 + 64,
         stride: 1,
         rate: None,
         duration_max: None,
         stop: None,
         reads: false,
     };
-    drive(&ledger, &load, &StdoutAckWriter).map(|_| ())
+    drive_load(&ledger, &load, &StdoutAckWriter).map(|_| ())
 }
 
-fn reopen(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
+fn reopen_and_report(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     let ledger = Ledger::open(data_dir)?;
     let found = ledger.lookup_accounts(&[plan.workload().account_id(0)])?;
     let recovery = ledger.recovery();
     let account = if found[0].is_some() { "found" } else { "missing" };
-    let line = format!("ready {account} {} {}", recovery.replayed_entries, resident().current);
+    let line = format!("ready {account} {} {}", recovery.replayed_entries, read_resident_memory().current);
     writeln!(std::io::stdout(), "{line}")
         .map_err(|error| LoadError::Process(format!("cannot write to the supervisor process: {error}")))
 }
 
 /// A child process that is killed on drop.
-struct Process {
+struct RoleProcess {
     child: Child,
     lines: std::io::Lines<BufReader<ChildStdout>>,
 }
 
-impl Process {
+impl RoleProcess {
     fn start(mut command: Command) -> LoadResult<Self> {
         let error =
             |error: std::io::Error| LoadError::Process(format!("cannot start the child process: {error}"));
@@ -127,7 +127,7 @@ impl Process {
         Ok(Self { child, lines: BufReader::new(output).lines() })
     }
 
-    fn line(&mut self) -> LoadResult<Option<String>> {
+    fn read_line(&mut self) -> LoadResult<Option<String>> {
         self.lines
             .next()
             .transpose()
@@ -141,14 +141,14 @@ impl Process {
     }
 }
 
-impl Drop for Process {
+impl Drop for RoleProcess {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
 /// The acknowledgements read from the pipe.
-struct Acknowledged {
+struct AcknowledgedBatches {
     batches: BTreeSet<u64>,
     /// Time from the first acknowledgement to the kill.
     elapsed: Duration,
@@ -158,16 +158,16 @@ struct Acknowledged {
 
 /// Runs the load until enough batches are acknowledged, kills it, and reads its remaining output.
 fn load_and_kill(
-    plan: &Plan,
-    mut process: Process,
+    plan: &BenchmarkPlan,
+    mut process: RoleProcess,
     progress: &dyn ProgressWatch,
-) -> LoadResult<Acknowledged> {
+) -> LoadResult<AcknowledgedBatches> {
     let mut batches = BTreeSet::new();
     let mut first = None;
     progress.step("load", plan.transfers);
-    let target_batches = usize::try_from(plan.batches()).unwrap_or(usize::MAX);
+    let target_batches = usize::try_from(plan.batch_count()).unwrap_or(usize::MAX);
     while batches.len() < target_batches {
-        let Some(line) = process.line()? else {
+        let Some(line) = process.read_line()? else {
             return Err(LoadError::Process("the load ended before the kill".to_owned()));
         };
         first.get_or_insert_with(Instant::now);
@@ -175,12 +175,12 @@ fn load_and_kill(
         progress.done(u64::from(plan.batch));
     }
     let elapsed = first.map_or(Duration::ZERO, |first| first.elapsed());
-    let done = (plan.batches() - 1) * u64::from(plan.batch);
+    let done = (plan.batch_count() - 1) * u64::from(plan.batch);
     process.kill();
-    while let Some(line) = process.line()? {
+    while let Some(line) = process.read_line()? {
         batches.extend(line.parse::<u64>());
     }
-    Ok(Acknowledged { batches, elapsed, done })
+    Ok(AcknowledgedBatches { batches, elapsed, done })
 }
 
 /// Runs the scenario.
@@ -188,20 +188,25 @@ fn load_and_kill(
 /// # Errors
 /// Returns an error if the data directory, a process or the ledger fails. Acknowledged batches that are
 /// missing are listed in the report instead.
-pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
+pub(super) fn run(
+    plan: &BenchmarkPlan,
+    program: &Path,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.validate()?;
     let data_dir = RunDir::open(plan.data.as_deref())?;
-    let mut report = plan.report(data_dir.path());
+    let mut report = plan.initial_report(data_dir.path());
     SETUP_DESCRIPTION.clone_into(&mut report.setting);
-    let load = Process::start(command(program, plan, RestartRole::Load, data_dir.path()))?;
+    let load = RoleProcess::start(build_role_command(program, plan, RestartRole::Load, data_dir.path()))?;
     let acknowledged = load_and_kill(plan, load, progress)?;
     report.done = u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch);
     report.seconds = acknowledged.elapsed.as_secs_f64();
 
     progress.step("restart", 1);
     let started = Instant::now();
-    let mut reopened = Process::start(command(program, plan, RestartRole::Reopen, data_dir.path()))?;
-    let line = reopened.line()?.unwrap_or_default();
+    let mut reopened =
+        RoleProcess::start(build_role_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
+    let line = reopened.read_line()?.unwrap_or_default();
     report.ready_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
     let _status = reopened.child.wait();
     let fields: Vec<&str> = line.split(' ').collect();
@@ -214,10 +219,10 @@ pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> 
 
     progress.step("check", 1);
     let ledger = Ledger::open(data_dir.path())?;
-    let expected = expected(plan, &acknowledged.batches, &ledger)?;
-    report.faults = expected.compare(&ledger)?;
+    let expected = build_expected_state(plan, &acknowledged.batches, &ledger)?;
+    report.faults = expected.find_mismatches(&ledger)?;
     report.verified = report.faults.is_empty();
-    let rate = rate(acknowledged.done, acknowledged.elapsed);
+    let rate = rate_per_second(acknowledged.done, acknowledged.elapsed);
     report.per_second = rate.filter(|_| report.verified);
     drop(ledger);
     measure_directory(&mut report, data_dir.path(), expected.created());
@@ -225,16 +230,20 @@ pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> 
 }
 
 /// Returns the expected state: every acknowledged batch, plus the in-flight batches that were committed.
-fn expected(plan: &Plan, acknowledged: &BTreeSet<u64>, ledger: &Ledger) -> LoadResult<Expected> {
+fn build_expected_state(
+    plan: &BenchmarkPlan,
+    acknowledged: &BTreeSet<u64>,
+    ledger: &Ledger,
+) -> LoadResult<ExpectedLedger> {
     let workload = plan.workload();
-    let (mut expected, rejections) = (Expected::new(workload), RejectionCounts::default());
+    let (mut expected, rejections) = (ExpectedLedger::new(workload), RejectionCounts::default());
     let in_flight_max = u64::from(plan.clients) * u64::from(plan.in_flight + 1);
     let end = acknowledged.last().map_or(0, |last| last + 1) + in_flight_max;
     for batch in 0..end {
         let is_committed = acknowledged.contains(&batch)
             || ledger.lookup_transfers(&[workload.first_id(batch)])?[0].is_some();
         if is_committed {
-            expected.add(batch, &rejections);
+            expected.add_batch(batch, &rejections);
         }
     }
     Ok(expected)

@@ -10,16 +10,16 @@
 use super::lending::{
     BACKGROUND_RATE, ClosedDay, CpuMeter, add_series, background_workload, close_days, with_background_load,
 };
-use super::{Plan, finalize_report, measure_disk};
+use super::{BenchmarkPlan, finalize_report, measure_disk};
 use crate::check::{self, truncate_errors};
 use crate::deployment::{Deployment, RunHost};
-use crate::drive::{LoadConfig, drive, open_accounts, open_all};
+use crate::drive::{LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{ratio, to_f64};
-use crate::report::{Phase, RunReport, rate, rounded};
+use crate::measure::{ratio_or_zero, to_f64};
+use crate::report::{Phase, RunReport, rate_per_second, round_to_tenth};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
-use crate::workload::{Random, YUAN, account, account_id};
+use crate::workload::{CNY_LEDGER, WorkloadRng, account_id, build_account};
 use crate::{NoProgress, ProgressWatch};
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
@@ -33,13 +33,13 @@ use fen_terms::Day;
 use std::time::{Duration, Instant};
 
 /// The product id of all accounts.
-const PRODUCT: u128 = 201;
+const PRODUCT_ID: u128 = 201;
 
 /// The first saver's account number, above all other accounts.
 const FIRST_SAVER: u64 = 1 << 38;
 
 /// At 3.65 % per 365-day year, one day's interest is a ten-thousandth of the balance.
-const RATE: &str = "3.65";
+const ANNUAL_RATE_PERCENT: &str = "3.65";
 
 /// The days of the quarter on which a saver's first and second deposit earn interest.
 const INTEREST_DAYS_BY_DEPOSIT: [u64; 2] = [90, 45];
@@ -58,26 +58,26 @@ impl Savers {
     }
 
     /// Returns the account that funds the deposits.
-    fn vault(&self) -> Account {
-        account(self.base + FIRST_SAVER - 1)
+    fn funding_account(&self) -> Account {
+        build_account(self.base + FIRST_SAVER - 1)
     }
 
     /// Returns a saver's first and second deposit.
-    fn deposits(&self, number: u64) -> [u64; 2] {
-        let mut random = Random::for_batch(self.seed, number);
-        [100_000 + random.below(9_900_000), 1 + random.below(100_000)]
+    fn deposit_amounts(&self, number: u64) -> [u64; 2] {
+        let mut random = WorkloadRng::for_batch(self.seed, number);
+        [100_000 + random.next_below(9_900_000), 1 + random.next_below(100_000)]
     }
 
     /// Returns a saver's interest for the quarter, rounded half up.
-    fn interest(&self, number: u64) -> u64 {
-        let [first, later] = self.deposits(number);
+    fn quarter_interest(&self, number: u64) -> u64 {
+        let [first, later] = self.deposit_amounts(number);
         (first * INTEREST_DAYS_BY_DEPOSIT[0] + later * INTEREST_DAYS_BY_DEPOSIT[1] + 5_000) / 10_000
     }
 
-    fn accounts(self) -> impl Iterator<Item = Vec<Account>> {
+    fn account_batches(self) -> impl Iterator<Item = Vec<Account>> {
         (0..self.count).step_by(EVENTS_MAX).map(move |from| {
             let numbers = from..(from + EVENTS_MAX as u64).min(self.count);
-            numbers.map(|number| account(self.base + FIRST_SAVER + number)).collect()
+            numbers.map(|number| build_account(self.base + FIRST_SAVER + number)).collect()
         })
     }
 }
@@ -91,34 +91,38 @@ struct SavingStep {
 }
 
 impl SavingStep {
-    fn size(&self) -> u64 {
+    fn batch_size(&self) -> u64 {
         if self.round.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_ORDERS_MAX as u64 }
     }
 
-    fn transfer(&self, number: u64, round: usize) -> Transfer {
+    fn deposit_transfer(&self, number: u64, round: usize) -> Transfer {
         let id = (1 + round as u128) << 96 | u128::from(self.savers.base + number + 1);
         Transfer {
             id: TransferId::new(id),
-            debit_account_id: self.savers.vault().id,
+            debit_account_id: self.savers.funding_account().id,
             credit_account_id: self.savers.id(number),
-            amount: Amount::new(u128::from(self.savers.deposits(number)[round])),
-            ledger: YUAN,
+            amount: Amount::new(u128::from(self.savers.deposit_amounts(number)[round])),
+            ledger: CNY_LEDGER,
             code: Code::new(2),
             ..Transfer::default()
         }
     }
 
     fn open_deposit_command(&self, number: u64) -> AgreementOrder {
-        let action = AgreementAction::OpenDeposit { product_id: PRODUCT, renews: false };
-        AgreementOrder { account_id: self.savers.id(number), effective_on: date("2026-01-01"), act: action }
+        let action = AgreementAction::OpenDeposit { product_id: PRODUCT_ID, renews: false };
+        AgreementOrder {
+            account_id: self.savers.id(number),
+            effective_on: parse_business_date("2026-01-01"),
+            act: action,
+        }
     }
 }
 
 impl CommandStream for SavingStep {
     fn body(&self, batch: u64) -> Body {
-        let numbers = batch * self.size()..((batch + 1) * self.size()).min(self.savers.count);
+        let numbers = batch * self.batch_size()..((batch + 1) * self.batch_size()).min(self.savers.count);
         if let Some(round) = self.round {
-            return Body::Transfers(numbers.map(|number| self.transfer(number, round)).collect());
+            return Body::Transfers(numbers.map(|number| self.deposit_transfer(number, round)).collect());
         }
         let orders = numbers.map(|number| self.open_deposit_command(number)).collect();
         Body::Agreements(AgreementCommand::Orders(orders).encode())
@@ -139,29 +143,35 @@ impl CommandStream for SavingStep {
     }
 }
 
-fn day(text: &str) -> Day {
+fn parse_day(text: &str) -> Day {
     Day::parse(text).expect("the date is valid")
 }
 
-fn date(text: &str) -> BusinessDate {
-    BusinessDate::new(day(text).number())
+fn parse_business_date(text: &str) -> BusinessDate {
+    BusinessDate::new(parse_day(text).number())
 }
 
 /// Returns the product of all accounts, with rate changes effective from the given dates.
-fn product(changes: &[(&str, &str)]) -> DepositProduct {
+fn deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
     let simple = |rate: &str| DepositTerms::simple(AnnualRate::parse(rate).expect("a rate"));
-    let change = |(on, rate): &(&str, &str)| RateChange { on: day(on), tiers: simple(rate).tiers };
+    let change = |(on, rate): &(&str, &str)| RateChange { on: parse_day(on), tiers: simple(rate).tiers };
     let terms = DepositTerms {
         posting: Posting { every: PostingEvery::Quarter, last_day: None, booked: None },
         changes: changes.iter().map(change).collect(),
-        ..simple(RATE)
+        ..simple(ANNUAL_RATE_PERCENT)
     };
-    DepositProduct { id: PRODUCT, ledger: YUAN, terms, charges: Charges::default(), dormant_after: 0 }
+    DepositProduct {
+        id: PRODUCT_ID,
+        ledger: CNY_LEDGER,
+        terms,
+        charges: Charges::default(),
+        dormant_after: 0,
+    }
 }
 
 /// Applies the product terms and returns how long that took.
 fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
-    let body = AgreementCommand::PutProduct(Box::new(product(changes))).encode();
+    let body = AgreementCommand::PutProduct(Box::new(deposit_product(changes))).encode();
     let started = Instant::now();
     let Reply::Agreements(outcomes) = target.submit(Body::Agreements(body))?.wait()? else {
         return Err(LoadError::Process("unexpected response to a product command".to_owned()));
@@ -178,53 +188,57 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
-    plan.check()?;
+pub(super) fn run(
+    plan: &BenchmarkPlan,
+    host: RunHost<'_>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<RunReport> {
+    plan.validate()?;
     if host.external.is_some() {
         let message =
             "the interest scenario closes business days, so it needs its own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
-    let mut report = site.report(plan)?;
-    report.rss_empty_bytes = site.usage().resident;
-    let savers = Savers { seed: plan.seed, base: plan.base(), count: plan.accounts };
+    let mut report = site.initial_report(plan)?;
+    report.rss_empty_bytes = site.resource_usage().resident;
+    let savers = Savers { seed: plan.seed, base: plan.account_number_offset(), count: plan.accounts };
     run_until_quarter_end(plan, &site, savers, progress)?;
-    let growth_bytes = site.usage().resident.saturating_sub(report.rss_empty_bytes);
-    report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), to_f64(savers.count)));
+    let growth_bytes = site.resource_usage().resident.saturating_sub(report.rss_empty_bytes);
+    report.rss_bytes_per_account = round_to_tenth(ratio_or_zero(to_f64(growth_bytes), to_f64(savers.count)));
 
     let (target, stream) = (site.target(), background_workload(plan));
     progress.step("interest", 1);
     let rate_rise_time = put_product(target, &[("2026-04-01", "7.3")])?;
     let meter = CpuMeter::start(&site);
     let (closed, background) = with_background_load(target, (&stream, 0), BACKGROUND_RATE, || {
-        close_days(target, date("2026-03-31"))
+        close_days(target, parse_business_date("2026-03-31"))
     })?;
-    (report.cpu_seconds, report.cpu_client_seconds) = meter.end(&site, &background);
+    (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(&site, &background);
     let rate_cut_time = put_product(target, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
-    let ordinary_day = close_days(target, date("2026-04-01"))?;
+    let ordinary_day = close_days(target, parse_business_date("2026-04-01"))?;
     report.done = savers.count;
     report.seconds = closed.elapsed.as_secs_f64();
-    report.per_second = rate(savers.count, closed.elapsed);
-    report.latency_ms = Some(background.timing.latency());
+    report.per_second = rate_per_second(savers.count, closed.elapsed);
+    report.latency_ms = Some(background.timing.latency_percentiles());
     report.refused = background.outcomes.counts_by_status();
     add_series(&mut report, &background.timing);
-    let usage = site.usage();
+    let usage = site.resource_usage();
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-    report.phases = phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
+    report.phases = build_phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
 
     progress.step("check", savers.count);
-    let mut tally = check::Expected::new(stream);
-    background.batches().for_each(|batch| tally.add(batch, &background.outcomes));
+    let mut tally = check::ExpectedLedger::new(stream);
+    background.sent_batch_numbers().for_each(|batch| tally.add_batch(batch, &background.outcomes));
     report.faults = tally.check_accounts(target)?;
-    report.faults.extend(compare(target, savers, progress)?);
+    report.faults.extend(find_balance_mismatches(target, savers, progress)?);
     target.audit(&mut report.faults)?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, savers.count);
     Ok(report)
 }
 
-fn phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Duration) -> Vec<Phase> {
+fn build_phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Duration) -> Vec<Phase> {
     let phase = |name: &str, done, elapsed: Duration| Phase {
         name: name.to_owned(),
         done,
@@ -234,7 +248,7 @@ fn phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Du
     };
     vec![
         Phase {
-            per_second: rate(accounts, closed.elapsed),
+            per_second: rate_per_second(accounts, closed.elapsed),
             ..phase("a quarter's interest", accounts, closed.elapsed)
         },
         phase("a new rate for all accounts", 2, rates),
@@ -244,7 +258,7 @@ fn phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Du
 
 /// Opens the accounts and deposit agreements, makes all deposits, and advances to 31 March.
 fn run_until_quarter_end(
-    plan: &Plan,
+    plan: &BenchmarkPlan,
     site: &Deployment,
     savers: Savers,
     progress: &dyn ProgressWatch,
@@ -252,7 +266,11 @@ fn run_until_quarter_end(
     let target = site.target();
     open_accounts(target, &background_workload(plan), &NoProgress)?;
     progress.step("accounts", savers.count);
-    open_all(target, std::iter::once(vec![savers.vault()]).chain(savers.accounts()), progress)?;
+    open_account_batches(
+        target,
+        std::iter::once(vec![savers.funding_account()]).chain(savers.account_batches()),
+        progress,
+    )?;
     put_product(target, &[])?;
     let run_step = |round| -> LoadResult<()> {
         let step = SavingStep { savers, round };
@@ -261,7 +279,7 @@ fn run_until_quarter_end(
             clients: plan.clients,
             in_flight: plan.in_flight,
             first: 0,
-            end: savers.count.div_ceil(step.size()),
+            end: savers.count.div_ceil(step.batch_size()),
             stride: 1,
             rate: None,
             duration_max: None,
@@ -269,7 +287,7 @@ fn run_until_quarter_end(
             reads: false,
         };
         progress.step(if round.is_some() { "savings" } else { "deposits" }, savers.count);
-        let rejected = drive(target, &load, progress)?.outcomes.counts_by_status();
+        let rejected = drive_load(target, &load, progress)?.outcomes.counts_by_status();
         if rejected.is_empty() {
             Ok(())
         } else {
@@ -278,20 +296,25 @@ fn run_until_quarter_end(
     };
     run_step(None)?;
     run_step(Some(0))?;
-    close_days(target, date("2026-02-14"))?;
+    close_days(target, parse_business_date("2026-02-14"))?;
     run_step(Some(1))?;
-    close_days(target, date("2026-03-30"))?;
+    close_days(target, parse_business_date("2026-03-30"))?;
     Ok(())
 }
 
 /// Returns an error message for each saver whose balance is not their deposits plus interest.
-fn compare(target: &dyn Target, savers: Savers, progress: &dyn ProgressWatch) -> LoadResult<Vec<String>> {
+fn find_balance_mismatches(
+    target: &dyn Target,
+    savers: Savers,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<Vec<String>> {
     let mut errors = Vec::new();
     for from in (0..savers.count).step_by(EVENTS_MAX) {
         let numbers = from..(from + EVENTS_MAX as u64).min(savers.count);
         let ids: Vec<AccountId> = numbers.clone().map(|number| savers.id(number)).collect();
         for (number, found) in numbers.zip(target.accounts(&ids)?) {
-            let expected = savers.deposits(number).iter().sum::<u64>() + savers.interest(number);
+            let expected =
+                savers.deposit_amounts(number).iter().sum::<u64>() + savers.quarter_interest(number);
             let actual = found.map(|found| (found.credits_posted.get(), found.debits_posted.get()));
             if actual != Some((u128::from(expected), 0)) {
                 errors.push(format!("saver {number} has {actual:?}, expected {expected}"));
@@ -312,7 +335,12 @@ mod tests {
     fn a_small_run_is_verified() {
         let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
         let data = Some(data_dir.path().to_owned());
-        let plan = Plan { accounts: 20_000, clients: 2, data, ..Plan::of(Scenario::Interest) };
+        let plan = BenchmarkPlan {
+            accounts: 20_000,
+            clients: 2,
+            data,
+            ..BenchmarkPlan::for_scenario(Scenario::Interest)
+        };
         let host = RunHost { program: Path::new("fen"), external: None };
         let report = run(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.faults, Vec::<String>::new());

@@ -4,8 +4,8 @@
 //! one code and currency, together with their limits. The rows of a code therefore add up to its line in the
 //! trial balance and in the general ledger.
 
-use crate::lending::{Cell, RowVisitor};
-use crate::text::{row, write};
+use crate::lending::{RowVisitor, TableCell};
+use crate::text::{write, write_row};
 use crate::{ExportError, Selection, WrittenRecords};
 use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
@@ -65,13 +65,13 @@ fn malformed_account(detail: &dyn std::fmt::Display) -> ExportError {
 }
 
 /// Splits a signed sum into a positive and a negative column.
-fn split_by_sign(sum: i128) -> [Cell; 2] {
-    let side = |applies: bool| Cell::Amount(if applies { sum.unsigned_abs() } else { 0 });
+fn split_by_sign(sum: i128) -> [TableCell; 2] {
+    let side = |applies: bool| TableCell::Amount(if applies { sum.unsigned_abs() } else { 0 });
     [side(sum > 0), side(sum < 0)]
 }
 
 /// Returns an account's balance from the holder's point of view.
-fn balance(account: &Account) -> i128 {
+fn holder_balance(account: &Account) -> i128 {
     account.credits_posted.get().cast_signed().saturating_sub(account.debits_posted.get().cast_signed())
 }
 
@@ -79,24 +79,24 @@ fn deposit_row(
     deposit: &DepositResponse,
     account: &Account,
     business_date: Day,
-) -> Result<Vec<Cell>, ExportError> {
+) -> Result<Vec<TableCell>, ExportError> {
     let opened_on = Day::parse(&deposit.opened_on).ok_or_else(|| malformed_account(&deposit.opened_on))?;
-    let text = |text: &Option<String>| Cell::Text(text.clone().unwrap_or_default());
+    let text = |text: &Option<String>| TableCell::Text(text.clone().unwrap_or_default());
     let mut cells = vec![
-        Cell::Text(account.id.to_string()),
-        Cell::Integer(account.ledger.get()),
-        Cell::Integer(account.code.get().into()),
-        Cell::Day(business_date),
-        Cell::Text(deposit.product_id.clone()),
-        Cell::Integer(deposit.product_version),
-        Cell::Day(opened_on),
+        TableCell::Text(account.id.to_string()),
+        TableCell::Integer(account.ledger.get()),
+        TableCell::Integer(account.code.get().into()),
+        TableCell::Day(business_date),
+        TableCell::Text(deposit.product_id.clone()),
+        TableCell::Integer(deposit.product_version),
+        TableCell::Day(opened_on),
         text(&deposit.matures_on),
         text(&deposit.next_posting_on),
-        Cell::Integer(u32::from(deposit.renews)),
+        TableCell::Integer(u32::from(deposit.renews)),
     ];
     cells.extend(split_by_sign(deposit.earning.0));
     cells.extend(split_by_sign(deposit.interest.0));
-    cells.push(Cell::Amount(deposit.tax.0.unsigned_abs()));
+    cells.push(TableCell::Amount(deposit.tax.0.unsigned_abs()));
     cells.extend(split_by_sign(deposit.accrued.0));
     cells.push(text(&deposit.dormant_since));
     Ok(cells)
@@ -148,7 +148,7 @@ impl Selection {
                 let customer = if id >> 64 == 0 { id } else { id >> 64 };
                 let sum = sums.entry((customer, account.ledger.get(), account.code.get())).or_default();
                 sum.accounts += 1;
-                sum.balance = sum.balance.saturating_add(balance(account));
+                sum.balance = sum.balance.saturating_add(holder_balance(account));
                 sum.reserved = sum.reserved.saturating_add(account.debits_pending.get());
                 if let Some(record) = agreement.and_then(|agreement| agreement.customer) {
                     records.insert(customer, record);
@@ -158,28 +158,29 @@ impl Selection {
         })?;
         for ((customer, ledger, code), sum) in &sums {
             let record = records.get(customer);
-            let text =
-                |field: fn(&CustomerResponse) -> String| Cell::Text(record.map(field).unwrap_or_default());
+            let text = |field: fn(&CustomerResponse) -> String| {
+                TableCell::Text(record.map(field).unwrap_or_default())
+            };
             let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
-                Cell::Text(record.and_then(field).map(|minor| minor.to_string()).unwrap_or_default())
+                TableCell::Text(record.and_then(field).map(|minor| minor.to_string()).unwrap_or_default())
             };
             let [credit_balance, overdrawn] = split_by_sign(sum.balance);
             visit(vec![
-                Cell::Text(customer.to_string()),
-                Cell::Integer(*ledger),
-                Cell::Integer(u32::from(*code)),
-                Cell::Day(business_date),
-                Cell::Integer(sum.accounts),
+                TableCell::Text(customer.to_string()),
+                TableCell::Integer(*ledger),
+                TableCell::Integer(u32::from(*code)),
+                TableCell::Day(business_date),
+                TableCell::Integer(sum.accounts),
                 credit_balance,
                 overdrawn,
-                Cell::Amount(sum.reserved),
+                TableCell::Amount(sum.reserved),
                 text(|record| record.state.clone()),
-                Cell::Integer(record.map_or(0, |record| record.level.into())),
+                TableCell::Integer(record.map_or(0, |record| record.level.into())),
                 limit(|record| record.day_max),
                 limit(|record| record.year_max),
                 limit(|record| record.balance_max),
                 limit(|record| record.owed_max),
-                Cell::Integer(u32::from(record.is_some_and(|record| record.shares_facts))),
+                TableCell::Integer(u32::from(record.is_some_and(|record| record.shares_facts))),
                 text(|record| record.reference.clone()),
             ])?;
             written.records += 1;
@@ -193,9 +194,9 @@ impl Selection {
             let words = "deposits and customers are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
         }
-        let connection = self.books()?;
+        let connection = self.open_connection()?;
         self.check_as_of_is_business_date(connection.as_ref())?;
-        let business_date = connection.day_end_status()?.business_date.map(crate::day);
+        let business_date = connection.day_end_status()?.business_date.map(crate::to_calendar_day);
         let business_date = business_date
             .ok_or_else(|| ExportError::Value("the ledger has no business date yet".to_owned()))?;
         Ok((connection, business_date))
@@ -236,7 +237,7 @@ impl Selection {
 /// Returns any [`ExportError`].
 pub fn write_deposits(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &DEPOSIT_COLUMNS, &mut |writer, destination| {
-        selection.for_each_deposit(&mut |cells| row(writer, &texts(&cells), destination))
+        selection.for_each_deposit(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })
 }
 
@@ -246,10 +247,10 @@ pub fn write_deposits(selection: &Selection, path: Option<&Path>) -> Result<Writ
 /// Returns any [`ExportError`].
 pub fn write_customers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &CUSTOMER_COLUMNS, &mut |writer, destination| {
-        selection.for_each_customer(&mut |cells| row(writer, &texts(&cells), destination))
+        selection.for_each_customer(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })
 }
 
-fn texts(cells: &[Cell]) -> Vec<String> {
+fn format_cells(cells: &[TableCell]) -> Vec<String> {
     cells.iter().map(ToString::to_string).collect()
 }

@@ -11,7 +11,7 @@
 //! Loans are found through their disbursements, which works the same for an embedded ledger and a cluster.
 //! Their ids are held in memory.
 
-use crate::text::{row, write};
+use crate::text::{write, write_row};
 use crate::{ExportError, Selection, WrittenRecords};
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
@@ -24,7 +24,7 @@ use std::collections::HashSet;
 use std::path::Path;
 
 /// The code of a disbursement posting: the base event code plus the number of the operation.
-const DISBURSED: u16 = EVENT_CODE + 2;
+const DISBURSEMENT_CODE: u16 = EVENT_CODE + 2;
 
 /// The number of loans per lookup.
 const LOANS_MAX: usize = 256;
@@ -44,7 +44,7 @@ pub enum ColumnKind {
 
 /// A cell of a table.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Cell {
+pub enum TableCell {
     /// See [`ColumnKind::Text`].
     Text(String),
     /// See [`ColumnKind::Amount`].
@@ -55,7 +55,7 @@ pub enum Cell {
     Day(Day),
 }
 
-impl std::fmt::Display for Cell {
+impl std::fmt::Display for TableCell {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Text(text) => f.write_str(text),
@@ -138,53 +138,60 @@ fn malformed_loan(detail: &str) -> ExportError {
     ExportError::Value(format!("cannot read a loan: {detail}; is the cluster running a different release?"))
 }
 
-fn day(text: &str) -> Result<Cell, ExportError> {
-    Day::parse(text).map(Cell::Day).ok_or_else(|| malformed_loan(&format!("'{text}' is not a valid date")))
+fn parse_day_cell(text: &str) -> Result<TableCell, ExportError> {
+    Day::parse(text)
+        .map(TableCell::Day)
+        .ok_or_else(|| malformed_loan(&format!("'{text}' is not a valid date")))
 }
 
-fn amount(minor: MinorUnits) -> Result<Cell, ExportError> {
+fn amount_cell(minor: MinorUnits) -> Result<TableCell, ExportError> {
     u128::try_from(minor.0)
-        .map(Cell::Amount)
+        .map(TableCell::Amount)
         .map_err(|_| malformed_loan(&format!("'{minor}' is not a valid amount")))
 }
 
-fn amounts(parts: &ComponentAmounts) -> Result<[Cell; 4], ExportError> {
-    Ok([amount(parts.principal)?, amount(parts.interest)?, amount(parts.fees)?, amount(parts.penalties)?])
+fn component_amount_cells(parts: &ComponentAmounts) -> Result<[TableCell; 4], ExportError> {
+    Ok([
+        amount_cell(parts.principal)?,
+        amount_cell(parts.interest)?,
+        amount_cell(parts.fees)?,
+        amount_cell(parts.penalties)?,
+    ])
 }
 
-fn loan_row(loan: &LoanResponse, first_draw: FirstDraw) -> Result<Vec<Cell>, ExportError> {
-    let text = |text: &str| Cell::Text(text.to_owned());
-    let optional = |text: &Option<String>| Cell::Text(text.clone().unwrap_or_default());
-    let boolean = |flag: bool| Cell::Integer(u32::from(flag));
+fn loan_row(loan: &LoanResponse, first_draw: FirstDraw) -> Result<Vec<TableCell>, ExportError> {
+    let text = |text: &str| TableCell::Text(text.to_owned());
+    let optional = |text: &Option<String>| TableCell::Text(text.clone().unwrap_or_default());
+    let boolean = |flag: bool| TableCell::Integer(u32::from(flag));
     let last = loan.instalments.iter().map(|instalment| &instalment.due_on).max();
     let mut cells = vec![
         text(&loan.id),
         text(&loan.account_id),
         text(&loan.product_id),
-        Cell::Integer(loan.product_version),
-        Cell::Integer(first_draw.ledger),
-        day(&loan.as_of)?,
-        Cell::Day(first_draw.date),
-        last.map_or(Ok(Cell::Day(first_draw.date)), |last| day(last))?,
+        TableCell::Integer(loan.product_version),
+        TableCell::Integer(first_draw.ledger),
+        parse_day_cell(&loan.as_of)?,
+        TableCell::Day(first_draw.date),
+        last.map_or(Ok(TableCell::Day(first_draw.date)), |last| parse_day_cell(last))?,
         text(&loan.state),
-        amount(loan.drawn)?,
+        amount_cell(loan.drawn)?,
     ];
     let owed = loan.owed_today.as_ref().ok_or_else(|| malformed_loan("the amount owed today is missing"))?;
-    cells.extend(amounts(owed)?);
-    cells.extend(amounts(&loan.overdue)?);
-    cells.extend(amounts(&loan.paid)?.into_iter().take(2));
+    cells.extend(component_amount_cells(owed)?);
+    cells.extend(component_amount_cells(&loan.overdue)?);
+    cells.extend(component_amount_cells(&loan.paid)?.into_iter().take(2));
     cells.extend([
-        amount(loan.overpaid)?,
-        Cell::Integer(loan.days_past_due),
+        amount_cell(loan.overpaid)?,
+        TableCell::Integer(loan.days_past_due),
         text(&loan.class),
-        Cell::Integer(loan.stage.into()),
+        TableCell::Integer(loan.stage.into()),
         boolean(loan.non_accrual),
         optional(&loan.rate),
         optional(&loan.rate_per),
         optional(&loan.annual_cost),
-        Cell::Integer(loan.region),
+        TableCell::Integer(loan.region),
         boolean(loan.first_time_borrower),
-        Cell::Integer(loan.score),
+        TableCell::Integer(loan.score),
         text(&loan.decision),
         text(&loan.collateral),
         optional(&loan.owner),
@@ -196,23 +203,23 @@ fn instalment_row(
     loan: &LoanResponse,
     first_draw: FirstDraw,
     instalment: &InstalmentView,
-) -> Result<Vec<Cell>, ExportError> {
+) -> Result<Vec<TableCell>, ExportError> {
     let mut cells = vec![
-        Cell::Text(loan.id.clone()),
-        Cell::Integer(first_draw.ledger),
-        day(&loan.as_of)?,
-        Cell::Integer(instalment.n),
-        Cell::Text(instalment.kind.clone()),
-        day(&instalment.due_on)?,
+        TableCell::Text(loan.id.clone()),
+        TableCell::Integer(first_draw.ledger),
+        parse_day_cell(&loan.as_of)?,
+        TableCell::Integer(instalment.n),
+        TableCell::Text(instalment.kind.clone()),
+        parse_day_cell(&instalment.due_on)?,
     ];
     for parts in [&instalment.due, &instalment.paid, &instalment.outstanding] {
-        cells.extend(amounts(parts)?);
+        cells.extend(component_amount_cells(parts)?);
     }
     Ok(cells)
 }
 
 /// A callback that receives each row.
-pub type RowVisitor<'a> = &'a mut dyn FnMut(Vec<Cell>) -> Result<(), ExportError>;
+pub type RowVisitor<'a> = &'a mut dyn FnMut(Vec<TableCell>) -> Result<(), ExportError>;
 
 impl Selection {
     /// Passes every selected loan to the callback, in order of first draw.
@@ -247,7 +254,7 @@ impl Selection {
             let words = "loans are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
         }
-        let connection = self.books()?;
+        let connection = self.open_connection()?;
         self.check_as_of_is_business_date(connection.as_ref())?;
         let mut written = WrittenRecords::default();
         let first_draw = first_draws(connection.as_ref(), &self.ledger, &mut written)?;
@@ -280,7 +287,7 @@ impl Selection {
         &self,
         connection: &dyn Connection,
     ) -> Result<(), ExportError> {
-        let business_date = connection.day_end_status()?.business_date.map(crate::day);
+        let business_date = connection.day_end_status()?.business_date.map(crate::to_calendar_day);
         match (self.as_of, business_date) {
             (Some(requested), Some(business_date)) if requested != business_date => {
                 Err(ExportError::Usage(format!(
@@ -300,7 +307,7 @@ fn first_draws(
     written: &mut WrittenRecords,
 ) -> Result<Vec<FirstDraw>, ExportError> {
     let search = TransferSearch {
-        code: Bounds::only(Code::new(DISBURSED)),
+        code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
         limit: FOUND_MAX,
         ..TransferSearch::default()
     };
@@ -329,7 +336,7 @@ fn first_draws(
 /// Returns any [`ExportError`].
 pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &LOAN_COLUMNS, &mut |writer, destination| {
-        selection.for_each_loan(&mut |cells| row(writer, &texts(&cells), destination))
+        selection.for_each_loan(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })
 }
 
@@ -339,20 +346,20 @@ pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<Wr
 /// Returns any [`ExportError`].
 pub fn write_instalments(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &INSTALMENT_COLUMNS, &mut |writer, destination| {
-        selection.for_each_instalment(&mut |cells| row(writer, &texts(&cells), destination))
+        selection.for_each_instalment(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })
 }
 
-fn texts(cells: &[Cell]) -> Vec<String> {
+fn format_cells(cells: &[TableCell]) -> Vec<String> {
     cells.iter().map(ToString::to_string).collect()
 }
 
 /// Returns the data type of each cell in a row.
-pub fn kinds(cells: &[Cell]) -> impl Iterator<Item = ColumnKind> + '_ {
+pub fn cell_kinds(cells: &[TableCell]) -> impl Iterator<Item = ColumnKind> + '_ {
     cells.iter().map(|cell| match cell {
-        Cell::Text(_) => ColumnKind::Text,
-        Cell::Amount(_) => ColumnKind::Amount,
-        Cell::Integer(_) => ColumnKind::Integer,
-        Cell::Day(_) => ColumnKind::Day,
+        TableCell::Text(_) => ColumnKind::Text,
+        TableCell::Amount(_) => ColumnKind::Amount,
+        TableCell::Integer(_) => ColumnKind::Integer,
+        TableCell::Day(_) => ColumnKind::Day,
     })
 }

@@ -20,7 +20,7 @@ pub use fen_json::report::export::{ACCOUNT_COLUMNS, LIMIT_COLUMN, TRANSFER_COLUM
 pub use holders::{write_customers, write_deposits};
 pub use lending::{write_instalments, write_loan_table};
 pub use loans::write_loans;
-pub use output::{Output, is_pipe_closed, output};
+pub use output::{StdoutWriter, is_pipe_closed, lock_stdout};
 pub use text::{write_accounts, write_transfers};
 
 use clap::{Args, ValueEnum};
@@ -53,10 +53,10 @@ pub struct Selection {
     books: Address,
     /// From this date (2026-03-01) or timestamp in nanoseconds.
     #[arg(long, value_name = "DATE or STAMP")]
-    from: Option<Bound>,
+    from: Option<PeriodBound>,
     /// Up to and including this date or timestamp.
     #[arg(long, value_name = "DATE or STAMP")]
-    to: Option<Bound>,
+    to: Option<PeriodBound>,
     /// Which date --from and --to select by.
     #[arg(long, value_enum, default_value_t = DateBasis::Booked)]
     by: DateBasis,
@@ -102,12 +102,12 @@ enum DateBasis {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Bound {
+enum PeriodBound {
     Date(Day),
     Timestamp(Timestamp),
 }
 
-impl std::str::FromStr for Bound {
+impl std::str::FromStr for PeriodBound {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -185,17 +185,21 @@ impl Selection {
         let date = |day: Day| BusinessDate::new(day.number());
         let (from, to) = match (self.from, self.to) {
             (None, None) => return Ok(Period::All),
-            (Some(Bound::Timestamp(_)) | None, Some(Bound::Timestamp(_)) | None) => {
+            (Some(PeriodBound::Timestamp(_)) | None, Some(PeriodBound::Timestamp(_)) | None) => {
                 let timestamp = |bound| {
-                    if let Some(Bound::Timestamp(timestamp)) = bound { timestamp } else { Timestamp::ZERO }
+                    if let Some(PeriodBound::Timestamp(timestamp)) = bound {
+                        timestamp
+                    } else {
+                        Timestamp::ZERO
+                    }
                 };
                 return Ok(Period::Stamps { min: timestamp(self.from), max: timestamp(self.to) });
             }
-            (Some(Bound::Date(from)), Some(Bound::Date(to))) => (from, to),
-            (Some(Bound::Date(from)), None) => (from, Day::MAX),
-            (None, Some(Bound::Date(to))) => (Day::MIN, to),
-            (Some(Bound::Date(_)), Some(Bound::Timestamp(_)))
-            | (Some(Bound::Timestamp(_)), Some(Bound::Date(_))) => {
+            (Some(PeriodBound::Date(from)), Some(PeriodBound::Date(to))) => (from, to),
+            (Some(PeriodBound::Date(from)), None) => (from, Day::MAX),
+            (None, Some(PeriodBound::Date(to))) => (Day::MIN, to),
+            (Some(PeriodBound::Date(_)), Some(PeriodBound::Timestamp(_)))
+            | (Some(PeriodBound::Timestamp(_)), Some(PeriodBound::Date(_))) => {
                 let message = "--from and --to must both be dates or both be timestamps";
                 return Err(ExportError::Usage(message.to_owned()));
             }
@@ -207,7 +211,7 @@ impl Selection {
         })
     }
 
-    fn request(&self) -> Result<ExportRequest, ExportError> {
+    fn build_request(&self) -> Result<ExportRequest, ExportError> {
         Ok(ExportRequest {
             period: self.period()?,
             ledgers: self.ledger.iter().map(|number| LedgerCode::new(*number)).collect(),
@@ -216,7 +220,7 @@ impl Selection {
     }
 
     /// Opens the embedded ledger, if a data directory is specified.
-    fn ledger(&self) -> Result<Option<Ledger>, ExportError> {
+    fn open_embedded_ledger(&self) -> Result<Option<Ledger>, ExportError> {
         if let Some(data) = &self.books.data {
             // Opening would create a ledger if there is none.
             if !data.join("FORMAT").exists() {
@@ -230,8 +234,8 @@ impl Selection {
         Ok(None)
     }
 
-    fn books(&self) -> Result<Box<dyn Connection>, ExportError> {
-        if let Some(ledger) = self.ledger()? {
+    fn open_connection(&self) -> Result<Box<dyn Connection>, ExportError> {
+        if let Some(ledger) = self.open_embedded_ledger()? {
             return Ok(Box::new(ledger));
         }
         let directory = self.books.certificates.as_deref();
@@ -253,13 +257,16 @@ impl Selection {
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_record(&self, visit: Visitor<'_, ExportLine>) -> Result<WrittenRecords, ExportError> {
+    pub fn for_each_record(
+        &self,
+        visit: RecordVisitor<'_, ExportLine>,
+    ) -> Result<WrittenRecords, ExportError> {
         self.reject_consent_filter()?;
         if self.as_of.is_some() {
             let message = "--as-of is for accounts, loans and instalments: transfers have --from and --to";
             return Err(ExportError::Usage(message.to_owned()));
         }
-        let (request, connection) = (self.request()?, self.books()?);
+        let (request, connection) = (self.build_request()?, self.open_connection()?);
         let (mut written, mut after) = (WrittenRecords::default(), None);
         loop {
             let page = connection.export(request.clone(), after)?;
@@ -280,8 +287,8 @@ impl Selection {
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_account(&self, visit: Visitor<'_, Account>) -> Result<WrittenRecords, ExportError> {
-        self.accounts(false, &mut |shard, account, _| visit(shard, account))
+    pub fn for_each_account(&self, visit: RecordVisitor<'_, Account>) -> Result<WrittenRecords, ExportError> {
+        self.visit_accounts(false, &mut |shard, account, _| visit(shard, account))
     }
 
     /// Like [`Selection::for_each_account`], but also passes the limit by which each account may exceed its
@@ -293,10 +300,10 @@ impl Selection {
         &self,
         visit: &mut dyn FnMut(&Account, Amount) -> Result<(), ExportError>,
     ) -> Result<WrittenRecords, ExportError> {
-        self.accounts(true, &mut |_, account, limit| visit(account, limit))
+        self.visit_accounts(true, &mut |_, account, limit| visit(account, limit))
     }
 
-    fn accounts(
+    fn visit_accounts(
         &self,
         has_limits: bool,
         visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
@@ -305,7 +312,8 @@ impl Selection {
         if let Some(day) = self.as_of {
             return self.accounts_as_of(day, visit);
         }
-        let (ExportRequest { period, ledgers, accounts }, connection) = (self.request()?, self.books()?);
+        let (ExportRequest { period, ledgers, accounts }, connection) =
+            (self.build_request()?, self.open_connection()?);
         let search = AccountSearch { limit: FOUND_MAX, ..AccountSearch::default() };
         let (mut written, mut after) = (WrittenRecords::default(), None);
         loop {
@@ -335,7 +343,7 @@ impl Selection {
         day: Day,
         visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
     ) -> Result<WrittenRecords, ExportError> {
-        let Some(ledger) = self.ledger()? else {
+        let Some(ledger) = self.open_embedded_ledger()? else {
             let message = "a cluster only exports the current state of accounts: export them every day after \
                  day-end, without --as-of";
             return Err(ExportError::Usage(message.to_owned()));
@@ -401,10 +409,10 @@ impl WrittenRecords {
 }
 
 /// A callback that receives the shard and the record. An embedded ledger is shard 0.
-pub type Visitor<'a, T> = &'a mut dyn FnMut(u32, &T) -> Result<(), ExportError>;
+pub type RecordVisitor<'a, T> = &'a mut dyn FnMut(u32, &T) -> Result<(), ExportError>;
 
 /// Converts a business date to a calendar day.
-pub fn day(date: BusinessDate) -> Day {
+pub fn to_calendar_day(date: BusinessDate) -> Day {
     Day::from_number(date.get()).unwrap_or(Day::MAX)
 }
 

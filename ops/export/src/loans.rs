@@ -23,7 +23,7 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 
 /// The header line by which an import recognises the file.
-pub const HEADER: &str = r#"{"export": "loans", "version": 1}"#;
+pub const EXPORT_HEADER_LINE: &str = r#"{"export": "loans", "version": 1}"#;
 
 /// The number of loans per lookup.
 const LOANS_MAX: usize = 500;
@@ -38,13 +38,13 @@ pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<Written
         let message = "loans are exported in full: omit --from, --to, --ledger and --account";
         return Err(ExportError::Usage(message.to_owned()));
     }
-    let Some(ledger) = selection.ledger()? else {
+    let Some(ledger) = selection.open_embedded_ledger()? else {
         let message = "a full loan export is not available for a cluster; use `fen cluster backup` to back loans \
              up, or `fen loan` and `fen portfolio` to view them";
         return Err(ExportError::Usage(message.to_owned()));
     };
     let Some(path) = path else {
-        return write(&ledger, &mut crate::output(), Path::new("standard output"));
+        return write(&ledger, &mut crate::lock_stdout(), Path::new("standard output"));
     };
     let temp = temp_path(path);
     let mut file = BufWriter::new(File::create(&temp).map_err(|error| file_error(&temp, &error))?);
@@ -60,14 +60,14 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Wri
         |text: &str| out.write_all(text.as_bytes()).map_err(|error| file_error(destination, &error));
     let mut written = WrittenRecords::default();
     let mut loans = SeenLoans::default();
-    emit(&format!("{HEADER}\n"))?;
+    emit(&format!("{EXPORT_HEADER_LINE}\n"))?;
     let mut request = FeedRequest { limit: CHANGES_MAX, ..FeedRequest::default() };
     loop {
         let page = ledger.feed(&request).map_err(|error| ledger_error(&error))?;
         page.gaps.iter().for_each(|gap| written.report_corruption(&gap.reason));
         let changes: Vec<Change> = page.changes.into_iter().map(|(_, change)| change).collect();
-        for record in commands(ledger, &changes)? {
-            loans.observe(&record);
+        for record in extract_commands(ledger, &changes)? {
+            loans.observe_record(&record);
             let mut line = String::new();
             write_non_money(&mut line, &record);
             emit(&(line + "\n"))?;
@@ -95,7 +95,7 @@ struct SeenLoans {
 }
 
 impl SeenLoans {
-    fn observe(&mut self, record: &NonMoneyRecord) {
+    fn observe_record(&mut self, record: &NonMoneyRecord) {
         let Ok(Applied::Loans(LoanCommand::Orders(events))) = record.applied() else { return };
         for event in events {
             let is_opening = matches!(event.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
@@ -109,7 +109,7 @@ impl SeenLoans {
 /// Extracts the commands from a list of changes, excluding plain transfers. Commands that moved no money are
 /// returned as recorded. Disbursements and repayments are found through their first posting, which has the
 /// event's id.
-fn commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
+fn extract_commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
     let ids: Vec<TransferId> = changes.iter().filter_map(|change| Some(first_posting(change)?.id)).collect();
     let events = ledger.look(move |book| {
         let event = |id: &TransferId| book.loans().order(id.get(), book.accounts()).map(|(event, _)| event);
@@ -123,7 +123,7 @@ fn commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, 
         }
         Change::Transfer(_) | Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => {
             let posting = first_posting(change)?;
-            events.next().flatten().map(|event| record_of(event, posting))
+            events.next().flatten().map(|event| to_command_record(event, posting))
         }
     };
     Ok(changes.iter().filter_map(to_record).collect())
@@ -136,7 +136,7 @@ fn first_posting(change: &Change) -> Option<&Transfer> {
     (is_first && matches!(loan_posting(posting), Some("disbursed" | "repaid" | "prepaid"))).then_some(posting)
 }
 
-fn record_of(event: LoanOrder, posting: &Transfer) -> NonMoneyRecord {
+fn to_command_record(event: LoanOrder, posting: &Transfer) -> NonMoneyRecord {
     let product_id = if let LoanAction::Disburse(opening) = &event.act { opening.product_id } else { 0 };
     NonMoneyRecord {
         code: posting.code,

@@ -15,11 +15,11 @@ pub fn is_pipe_closed() -> bool {
 
 /// A standard output writer that detects a closed pipe.
 #[derive(Debug)]
-pub struct Output(StdoutLock<'static>);
+pub struct StdoutWriter(StdoutLock<'static>);
 
 /// Locks standard output for exclusive use.
-pub fn output() -> Output {
-    Output(io::stdout().lock())
+pub fn lock_stdout() -> StdoutWriter {
+    StdoutWriter(io::stdout().lock())
 }
 
 fn detect_broken_pipe<T>(result: io::Result<T>) -> io::Result<T> {
@@ -29,7 +29,7 @@ fn detect_broken_pipe<T>(result: io::Result<T>) -> io::Result<T> {
     result
 }
 
-impl Write for Output {
+impl Write for StdoutWriter {
     fn write(&mut self, buffer: &[u8]) -> io::Result<usize> {
         detect_broken_pipe(self.0.write(buffer))
     }

@@ -45,15 +45,17 @@ pub const ACCOUNT_COLUMNS: [&str; 10] = [
 const EXACT_INTEGER_MAX: u128 = 999_999_999_999_999;
 
 /// The byte-order mark.
-const BOM: &str = "\u{feff}";
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// Writes the records to a file or to standard output.
 ///
 /// # Errors
 /// Returns any [`ExportError`].
 pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
-    write(path, BOM, &TRANSFER_COLUMNS, &mut |writer, destination| {
-        selection.for_each_record(&mut |_shard, line| crate::text::row(writer, &transfer(line), destination))
+    write(path, BYTE_ORDER_MARK, &TRANSFER_COLUMNS, &mut |writer, destination| {
+        selection.for_each_record(&mut |_shard, line| {
+            crate::text::write_row(writer, &format_transfer_row(line), destination)
+        })
     })
 }
 
@@ -62,36 +64,37 @@ pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<Wri
 /// # Errors
 /// Returns any [`ExportError`].
 pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
-    write(path, BOM, &ACCOUNT_COLUMNS, &mut |writer, destination| {
-        selection
-            .for_each_account(&mut |_shard, opened| crate::text::row(writer, &account(opened), destination))
+    write(path, BYTE_ORDER_MARK, &ACCOUNT_COLUMNS, &mut |writer, destination| {
+        selection.for_each_account(&mut |_shard, opened| {
+            crate::text::write_row(writer, &format_account_row(opened), destination)
+        })
     })
 }
 
-fn transfer(line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
+fn format_transfer_row(line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
     let record = &line.record;
     let ledger = record.ledger.get();
     [
-        date(line.booked_on),
-        date(line.value_on),
+        format_date(line.booked_on),
+        format_date(line.value_on),
         id(record.id.get()),
         record_kind_name(line).to_owned(),
         id(record.debit_account_id.get()),
         id(record.credit_account_id.get()),
         major_units(record.amount, ledger),
-        currency(ledger),
+        format_currency(ledger),
         record.code.get().to_string(),
         id_if_any(record.pending_id.get()),
         id_if_any(record.user_data_128),
     ]
 }
 
-fn account(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
+fn format_account_row(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
     let ledger = account.ledger.get();
     let flags = AccountFlags::NAMES.iter().filter(|(_, flag)| account.flags.contains(*flag));
     [
         id(account.id.get()),
-        currency(ledger),
+        format_currency(ledger),
         account.code.get().to_string(),
         calendar_day(account.timestamp),
         major_units(account.debits_posted, ledger),
@@ -111,8 +114,8 @@ fn id_if_any(value: u128) -> String {
     if value == 0 { String::new() } else { id(value) }
 }
 
-fn date(date: BusinessDate) -> String {
-    crate::day(date).to_string()
+fn format_date(date: BusinessDate) -> String {
+    crate::to_calendar_day(date).to_string()
 }
 
 /// Formats the UTC date of a timestamp.
@@ -122,7 +125,7 @@ fn calendar_day(timestamp: Timestamp) -> String {
 }
 
 /// Returns a ledger's alphabetic currency code, or its number if it is not a currency.
-fn currency(ledger: u32) -> String {
+fn format_currency(ledger: u32) -> String {
     Currency::from_number(ledger).map_or_else(|| ledger.to_string(), |currency| currency.code().to_owned())
 }
 
@@ -145,7 +148,7 @@ mod tests {
         assert_eq!(major_units(Amount::new(5), 156), "0.05");
         assert_eq!(major_units(Amount::new(123_456), 978), "1234.56");
         assert_eq!(major_units(Amount::new(500), 392), "500");
-        assert_eq!((currency(156), currency(9)), ("CNY".to_owned(), "9".to_owned()));
+        assert_eq!((format_currency(156), format_currency(9)), ("CNY".to_owned(), "9".to_owned()));
         assert_eq!(calendar_day(Timestamp::new(20_151 * 86_400_000_000_000)), "2025-03-04");
     }
 }

@@ -17,8 +17,9 @@ pub(crate) type CsvWriter<'a> = csv::Writer<&'a mut dyn Write>;
 /// Returns any [`ExportError`].
 pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &TRANSFER_COLUMNS, &mut |writer, destination| {
-        selection
-            .for_each_record(&mut |shard, line| row(writer, &export::transfer_row(shard, line), destination))
+        selection.for_each_record(&mut |shard, line| {
+            write_row(writer, &export::transfer_row(shard, line), destination)
+        })
     })
 }
 
@@ -31,12 +32,16 @@ pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<Writ
     write(path, "", &columns, &mut |writer, destination| {
         selection.for_each_account_with_limit(&mut |account, limit| {
             let cells = export::account_row(account);
-            row(writer, &[&cells[..], &[limit.to_string()]].concat(), destination)
+            write_row(writer, &[&cells[..], &[limit.to_string()]].concat(), destination)
         })
     })
 }
 
-pub(crate) fn row(writer: &mut CsvWriter<'_>, row: &[String], destination: &Path) -> Result<(), ExportError> {
+pub(crate) fn write_row(
+    writer: &mut CsvWriter<'_>,
+    row: &[String],
+    destination: &Path,
+) -> Result<(), ExportError> {
     writer.write_record(row).map_err(|error| file_error(destination, &error))
 }
 
@@ -51,19 +56,19 @@ pub(crate) fn write(
     rows: RowSource<'_>,
 ) -> Result<WrittenRecords, ExportError> {
     let Some(path) = path else {
-        let mut out = crate::output();
-        return write_to(&mut out, Path::new("standard output"), prefix, header, rows);
+        let mut out = crate::lock_stdout();
+        return write_csv_to(&mut out, Path::new("standard output"), prefix, header, rows);
     };
     let temp = temp_path(path);
     let mut file = File::create(&temp).map_err(|error| file_error(&temp, &error))?;
     let written =
-        write_to(&mut file, &temp, prefix, header, rows).inspect_err(|_| crate::remove_partial(&temp))?;
+        write_csv_to(&mut file, &temp, prefix, header, rows).inspect_err(|_| crate::remove_partial(&temp))?;
     file.sync_all().map_err(|error| file_error(&temp, &error))?;
     fs::rename(&temp, path).map_err(|error| file_error(path, &error))?;
     Ok(written)
 }
 
-fn write_to(
+fn write_csv_to(
     out: &mut dyn Write,
     destination: &Path,
     prefix: &str,

@@ -7,11 +7,11 @@ mod issue;
 pub(crate) mod proposals;
 
 use crate::confirm;
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::parse_amount;
-use crate::print::{Column, currency, table, unsigned_money};
+use crate::print::{Column, currency, render_table, unsigned_money};
 use clap::{Args, Subcommand};
 use fen_access::access::{AccessCommand, Grant as Given, Scope};
 use fen_access::audit::format_timestamp;
@@ -124,7 +124,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let access_command = AccessCommand::Grant {
                 principal: grant.principal.clone(),
                 role: grant.role,
-                scope: grant.scope()?,
+                scope: grant.parse_scope()?,
                 person: grant.person.clone(),
             };
             let done = format!("{} now has the role {}", grant.principal, role_name(grant.role));
@@ -138,7 +138,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let done = format!("{} no longer has {role}", revoke.principal);
             execute_and_print(&revoke.reach, &AccessControlRequest::Order(access_command), &done, json)
         }
-        Command::List(arguments) => list(arguments, json),
+        Command::List(arguments) => list_grants(arguments, json),
         Command::Close(close) => execute_and_print(
             &close.reach,
             &AccessControlRequest::Close,
@@ -149,12 +149,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 impl Grant {
-    fn scope(&self) -> Result<Scope, Failure> {
+    fn parse_scope(&self) -> Result<Scope, Failure> {
         let parse_amount = |option: &str, text: &Option<String>| match (text, &self.ledger[..]) {
             (None, _) => Ok(None),
             (Some(text), [ledger]) => parse_amount(text, *ledger).map(Some),
             (Some(_), _) => Err(Failure::usage(format!("{option}: an amount needs exactly one currency"))
-                .help("specify one --ledger; each currency needs its own role")),
+                .with_help("specify one --ledger; each currency needs its own role")),
         };
         let up_to = parse_amount("--up-to", &self.up_to)?;
         let prompted = if up_to.is_some() && self.per_day.is_none() { prompt_daily_limit()? } else { None };
@@ -186,17 +186,17 @@ pub(crate) async fn send_request(
     request: &AccessControlRequest,
 ) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(|error| Failure::usage(error.to_string()))?;
-    let reply = client.access(&json).await.map_err(failure)?;
+    let reply = client.access(&json).await.map_err(client_failure)?;
     serde_json::from_str(&reply).map_err(|error| {
         Failure::unreachable(format!("cannot parse the response: {error}"))
-            .help("the cluster may be running a newer release")
+            .with_help("the cluster may be running a newer release")
     })
 }
 
 /// Returns the error for a reply of an unexpected type.
 pub(crate) fn unexpected_reply() -> Failure {
     Failure::unreachable("unexpected response from the cluster")
-        .help("install the same release on this machine and on the cluster")
+        .with_help("install the same release on this machine and on the cluster")
 }
 
 /// Executes a request and prints `done` on success.
@@ -206,7 +206,7 @@ pub(crate) fn execute_and_print(
     done: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let reply = block_on(async { send_request(&connection.client()?, request).await })?;
+    let reply = block_on(async { send_request(&connection.create_client()?, request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"done": text}))
@@ -221,9 +221,10 @@ fn end_of_day_ms(day: Day) -> u64 {
     u64::try_from(i64::from(day.number()) + 1).unwrap_or(0).saturating_mul(86_400_000).saturating_sub(1)
 }
 
-fn list(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Failure> {
-    let reply =
-        block_on(async { send_request(&arguments.reach.client()?, &AccessControlRequest::List).await })?;
+fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Failure> {
+    let reply = block_on(async {
+        send_request(&arguments.reach.create_client()?, &AccessControlRequest::List).await
+    })?;
     let AccessReply::List { mode, you, mut grants } = reply else { return Err(unexpected_reply()) };
     let at = arguments.as_of.map_or(u64::MAX, end_of_day_ms);
     grants.retain(|grant| grant.was_active_at(at));
@@ -242,7 +243,7 @@ fn list(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Failure> {
     let columns = columns.map(Column::Text);
     print_stdout(&format!(
         "{mode_description}\nyou are {you}\n{}",
-        table(&columns, grants.iter().map(grant_row))
+        render_table(&columns, grants.iter().map(grant_row))
     ))?;
     Ok(Exit::Done)
 }

@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let connection = arguments.books.open()?;
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
-    let Some(position) = connection.position(account_id)? else {
+    let Some(position) = connection.account_position(account_id)? else {
         return Err(Failure::rejected(translate!("cli-common-account-does-not-exist", account = account_id)));
     };
     let filter = AccountFilter {
@@ -67,7 +67,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ..AccountFilter::default()
     };
     let entries = connection.account_transfers(filter)?;
-    let callers = EntryCallers::of(connection.as_ref(), account_id, &entries)?;
+    let callers = EntryCallers::fetch(connection.as_ref(), account_id, &entries)?;
     if json {
         let mut out = String::from("{\"position\":");
         position.append_json(&mut out);
@@ -94,7 +94,7 @@ struct EntryCallers {
 }
 
 impl EntryCallers {
-    fn of(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
+    fn fetch(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
         let requested_by = connection.requested_by(entries.iter().map(|entry| entry.id).collect());
         // A cluster of an earlier release does not support all of these queries.
         let or_empty = |found: Result<Vec<Option<String>>, ConnectionError>| match found {
@@ -146,7 +146,8 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         (text!("cli-account-open-reservations"), position.pendings.len().to_string()),
     ];
     let columns = [Column::Text(""), Column::Number("")];
-    out += &print::table(&columns, facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
+    out +=
+        &print::render_table(&columns, facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
     if entries.is_empty() {
         return out + &translate_paragraph!("cli-account-no-entries");
     }
@@ -165,18 +166,19 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         let other = if is_debit { entry.credit_account_id } else { entry.debit_account_id };
         let amount = money(entry.amount.get());
         let (debit, credit) = if is_debit { (amount, String::new()) } else { (String::new(), amount) };
-        let description = statement::describe(entry);
+        let description = statement::describe_transfer(entry);
         let mut row = vec![
             description,
             statement::transfer_name(entry.id),
             debit,
             credit,
-            statement::counterparty(other),
+            statement::counterparty_name(other),
         ];
         if show_callers {
             row.push(statement::format_requester(requested_by.as_deref()));
         }
         row
     });
-    out + &translate_paragraph!("cli-account-latest-entries-newest-first") + &print::table(&columns, rows)
+    out + &translate_paragraph!("cli-account-latest-entries-newest-first")
+        + &print::render_table(&columns, rows)
 }

@@ -62,7 +62,7 @@ fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) 
             Some(to) => client.archive_to(before, &to.display().to_string()).await,
             None => client.archive(before).await,
         };
-        archived.map_err(connect::failure)
+        archived.map_err(connect::client_failure)
     })?;
     let mut out = String::new();
     for replica in &replicas {
@@ -95,7 +95,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
     if let Some(to) = &arguments.to {
         if fen_objects::is_url(to) {
             return Err(Failure::usage("only a cluster can move its history to an s3:// URL")
-                .help("specify a directory"));
+                .with_help("specify a directory"));
         }
         fen_objects::check_mount(to).map_err(Failure::rejected)?;
     }
@@ -120,7 +120,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
 fn ensure_archive_symlink(archive: &Path, to: &Path) -> Result<(), Failure> {
     let failure = |path: &Path, cause: &dyn std::fmt::Display| {
         Failure::unreachable(format!("{}: {cause}", path.display()))
-            .help("specify an existing, writable directory")
+            .with_help("specify an existing, writable directory")
     };
     let to = to.canonicalize().map_err(|error| failure(to, &error))?;
     if !to.is_dir() {
@@ -138,7 +138,7 @@ fn ensure_archive_symlink(archive: &Path, to: &Path) -> Result<(), Failure> {
                 linked.display(),
                 to.display()
             ))
-            .help("omit --to, or move the existing archive and replace the link journal/archive"))
+            .with_help("omit --to, or move the existing archive and replace the link journal/archive"))
         }
         Err(error) => Err(failure(archive, &error)),
     }

@@ -195,12 +195,19 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Submit(arguments) => submit::run(arguments, json),
         Command::Status(arguments) => {
             let bank = arguments.place.open_existing()?;
-            let entries = bank.files().by_message_id(arguments.message_id.as_deref()).map_err(failure)?;
+            let entries = bank
+                .payment_files()
+                .by_message_id(arguments.message_id.as_deref())
+                .map_err(payment_files_failure)?;
             if let (Some(id), true) = (&arguments.message_id, entries.is_empty()) {
                 return Err(unknown_file(id));
             }
             let now = arguments.place.is_shared().then(|| SystemClock.now());
-            print_stdout(&if json { output::json(&entries) } else { output::table(&entries, now) })?;
+            print_stdout(&if json {
+                output::format_json_lines(&entries)
+            } else {
+                output::format_files_table(&entries, now)
+            })?;
             Ok(Exit::Done)
         }
         Command::Result(arguments) => run_result(arguments),
@@ -208,21 +215,25 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let bank = arguments.place.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Release { key: entry.file.key, by: arguments.by.clone() };
-            resume(&bank, &bank.files().send_command(&command).map_err(failure)?, json)
+            resume_file(
+                &bank,
+                &bank.payment_files().send_command(&command).map_err(payment_files_failure)?,
+                json,
+            )
         }
         Command::Cancel(arguments) => {
             let bank = arguments.place.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
-            let entry = bank.files().send_command(&command).map_err(failure)?;
+            let entry = bank.payment_files().send_command(&command).map_err(payment_files_failure)?;
             // If the file is stored locally, release its reservations and collect the results so far.
-            if bank.files().is_stored_locally(&entry) {
-                return resume(&bank, &entry, json).map(|_rejected_items| Exit::Done);
+            if bank.payment_files().is_stored_locally(&entry) {
+                return resume_file(&bank, &entry, json).map(|_rejected_items| Exit::Done);
             }
             print_stdout(&if json {
-                output::json(std::slice::from_ref(&entry))
+                output::format_json_lines(std::slice::from_ref(&entry))
             } else {
-                output::table(&[entry], None)
+                output::format_files_table(&[entry], None)
             })?;
             Ok(Exit::Done)
         }
@@ -237,7 +248,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn unknown_file(id: &str) -> Failure {
     Failure::rejected(translate!("cli-batch-no-file-with-message-id-was-submitted", id))
-        .help(text!("cli-batch-fen-batch-status-lists-submitted-files"))
+        .with_help(text!("cli-batch-fen-batch-status-lists-submitted-files"))
 }
 
 /// Loads the processing rules for a file.
@@ -245,11 +256,11 @@ pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<LoadedRules, 
     let Some(path) = path else { return Ok(LoadedRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
         Failure::unreachable(translate!("cli-batch-cannot-be-read", path = path.display(), error))
-            .help(text!("cli-batch-check-path-of-rules-file"))
+            .with_help(text!("cli-batch-check-path-of-rules-file"))
     })?;
     LoadedRules::parse_rules(&bytes).map_err(|reason| {
         Failure::usage(format!("{}: {reason}", path.display()))
-            .help(text!("cli-batch-ops-examples-batch-toml-explains-every-key"))
+            .with_help(text!("cli-batch-ops-examples-batch-toml-explains-every-key"))
     })
 }
 
@@ -270,7 +281,7 @@ fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
                 "cli-batch-payer-names-and-remittance-information-were-not",
                 missing
             ));
-            eprintln!("fen: {}", error.help(text!("cli-batch-node-that-was-down-fetches-them")));
+            eprintln!("fen: {}", error.with_help(text!("cli-batch-node-that-was-down-fetches-them")));
         }),
     }
 }
@@ -284,8 +295,8 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
                 reason = i18n::payment_error(&i18n::render(&error.location), &error.message, error.reason)
             ));
             match error.help {
-                Some(help) => failure.help(i18n::render(&help)),
-                None => failure.help(text!("cli-batch-nothing-was-executed")),
+                Some(help) => failure.with_help(i18n::render(&help)),
+                None => failure.with_help(text!("cli-batch-nothing-was-executed")),
             }
         }
         FileStoreError::Io(path, error) => Failure::unreachable(format!("{}: {error}", path.display())),
@@ -298,12 +309,12 @@ fn status_failure(status: BatchStatus) -> Failure {
         status = i18n::rejection_message(status.name()).unwrap_or(status.name())
     ));
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
-        return failure.help(text!("cli-batch-specify-your-name-with-by"));
+        return failure.with_help(text!("cli-batch-specify-your-name-with-by"));
     }
     if status == BatchStatus::ReleaserMustNotBeSubmitter {
-        return failure.help(text!("cli-batch-maker-checker-rule"));
+        return failure.with_help(text!("cli-batch-maker-checker-rule"));
     }
-    failure.help(text!("cli-batch-fen-batch-status-shows-file-state"))
+    failure.with_help(text!("cli-batch-fen-batch-status-shows-file-state"))
 }
 
 /// Converts an error about a file, identified by path or message id, to a command failure.
@@ -320,14 +331,14 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
             Failure::rejected(rejected.message).with_code(rejected.code)
         }
         PaymentFilesError::Books(error) => {
-            Failure::unreachable(error.to_string()).help(text!("cli-batch-completed-work-is-saved-run"))
+            Failure::unreachable(error.to_string()).with_help(text!("cli-batch-completed-work-is-saved-run"))
         }
         PaymentFilesError::Stopped(error) => Failure::unreachable(translate!(
             "cli-batch-name-was-interrupted-error",
             name = name.display(),
             error
         ))
-        .help(text!("cli-batch-completed-work-is-saved")),
+        .with_help(text!("cli-batch-completed-work-is-saved")),
         PaymentFilesError::Write(error) => {
             Failure::unreachable(translate!("cli-batch-result-cannot-be-written", error))
         }
@@ -335,7 +346,7 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
 }
 
 /// Converts an error that concerns no particular file to a command failure.
-fn failure(error: PaymentFilesError) -> Failure {
+fn payment_files_failure(error: PaymentFilesError) -> Failure {
     file_failure(Path::new(text!("cli-batch-payment-files")), error)
 }
 
@@ -346,7 +357,7 @@ fn entry_failure(entry: &BatchEntry, error: PaymentFilesError) -> Failure {
     if !is_not_stored_here {
         return failure;
     }
-    failure.help(text!("cli-batch-file-is-stored-where-it-was-submitted"))
+    failure.with_help(text!("cli-batch-file-is-stored-where-it-was-submitted"))
 }
 
 fn find_batch_entry(
@@ -354,7 +365,7 @@ fn find_batch_entry(
     id: &str,
     initiator: Option<&str>,
 ) -> Result<BatchEntry, Failure> {
-    let mut entries = bank.files().by_message_id(Some(id)).map_err(failure)?;
+    let mut entries = bank.payment_files().by_message_id(Some(id)).map_err(payment_files_failure)?;
     let key = initiator.map(|initiator| FileIds::new(initiator, id).key());
     if let Some(index) = entries.iter().position(|entry| Some(entry.file.key) == key) {
         return Ok(entries.swap_remove(index));
@@ -372,12 +383,12 @@ fn find_batch_entry(
             initiator = first.file.initiator,
             file = second.file.initiator
         ))
-        .help(text!("cli-batch-specify-initiator-full-name-with-initiator"))),
+        .with_help(text!("cli-batch-specify-initiator-full-name-with-initiator"))),
     }
 }
 
 /// Executes the due items of a file and prints its state.
-fn resume(bank: &LedgerWithPaymentFiles, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
+fn resume_file(bank: &LedgerWithPaymentFiles, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
     execute_file(bank, entry, json, None)
 }
 
@@ -391,19 +402,20 @@ fn execute_file(
 ) -> Result<Exit, Failure> {
     let (started, bar) = (Instant::now(), progress::items_bar(text!("cli-batch-items"), entry.file.items));
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
-    let files = bank.files().with_progress(&on_step);
-    let outcome = files.execute_due_items(entry).and_then(|outcome| Ok((outcome, files.reload(entry)?)));
+    let files = bank.payment_files().with_progress(&on_step);
+    let outcome =
+        files.execute_due_items(entry).and_then(|outcome| Ok((outcome, files.reload_entry(entry)?)));
     bar.finish_and_clear();
     let (outcome, current) = match outcome {
         // A user who may submit files is not necessarily allowed to pay.
         Err(error) if error.is_permission_denied() && moved.is_some() => {
             eprintln!("{}", translate!("cli-batch-submitted-but-not-executed-yet", error));
             eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-it"));
-            let current = files.reload(entry).map_err(|error| entry_failure(entry, error))?;
+            let current = files.reload_entry(entry).map_err(|error| entry_failure(entry, error))?;
             print_stdout(&if json {
-                output::json(std::slice::from_ref(&current))
+                output::format_json_lines(std::slice::from_ref(&current))
             } else {
-                output::table(&[current], None)
+                output::format_files_table(&[current], None)
             })?;
             return Ok(Exit::Done);
         }
@@ -433,7 +445,9 @@ fn write_result(
     out: Option<&Path>,
 ) -> Result<(), Failure> {
     write_atomically(out, |out| {
-        bank.files().write_report(entry, format.into(), out).map_err(|error| entry_failure(entry, error))
+        bank.payment_files()
+            .write_report(entry, format.into(), out)
+            .map_err(|error| entry_failure(entry, error))
     })
 }
 
@@ -442,7 +456,7 @@ pub(crate) fn write_atomically(
     out: Option<&Path>,
     write: impl FnOnce(&mut dyn Write) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let Some(path) = out else { return write(&mut BufWriter::new(fen_export::output())) };
+    let Some(path) = out else { return write(&mut BufWriter::new(fen_export::lock_stdout())) };
     let failed = |error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));
     // A pipe or device is written directly, without a rename.
     if path.exists() && !path.is_file() {
@@ -472,7 +486,7 @@ pub(crate) fn run_files(
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {
     let mut exit = Exit::Done;
-    let next_on = bank.files().for_each_due(rules, |due| {
+    let next_on = bank.payment_files().for_each_due(rules, |due| {
         let entry = match due {
             DueWork::File(entry) => entry,
             DueWork::Unauthorised(error) => {
@@ -482,11 +496,11 @@ pub(crate) fn run_files(
                 return;
             }
         };
-        let file_exit = if bank.files().is_stored_locally(entry) {
-            resume(bank, entry, json)
+        let file_exit = if bank.payment_files().is_stored_locally(entry) {
+            resume_file(bank, entry, json)
         } else {
             Err(Failure::rejected(text!("cli-batch-file-is-not-stored-here"))
-                .help(text!("cli-batch-specify-its-directory-with-files")))
+                .with_help(text!("cli-batch-specify-its-directory-with-files")))
         };
         let file_exit = file_exit.unwrap_or_else(|failure| {
             eprintln!(
@@ -497,5 +511,5 @@ pub(crate) fn run_files(
         });
         exit = if file_exit == Exit::Done { exit } else { file_exit };
     });
-    Ok((exit, next_on.map_err(failure)?))
+    Ok((exit, next_on.map_err(payment_files_failure)?))
 }

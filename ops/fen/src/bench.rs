@@ -15,10 +15,10 @@ use clap::{Args, ValueEnum};
 use fen_api::Client;
 use fen_loadgen::clients::ClientTask;
 use fen_loadgen::deployment::{ExternalCluster, RunHost};
-use fen_loadgen::plan::{BalanceRule, Hosting};
+use fen_loadgen::plan::{BalanceRule, LedgerHosting};
 use fen_loadgen::scenario::files::FileKind;
 use fen_loadgen::scenario::restart::{self, RestartRole};
-use fen_loadgen::scenario::{self, Plan, Scenario};
+use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
 use fen_loadgen::workload::{AccountDistribution, IdScheme, RecordFields};
 use fen_loadgen::{LoadError, ProgressWatch, RunReport, clients, compare, html};
 use indicatif::ProgressBar;
@@ -243,7 +243,7 @@ enum BenchProcessRole {
 }
 
 impl Arguments {
-    fn scenario(&self) -> Result<Scenario, Failure> {
+    fn selected_scenario(&self) -> Result<Scenario, Failure> {
         match self.scenario {
             ScenarioName::Transfers => Ok(Scenario::Transfers),
             ScenarioName::Singles => Ok(Scenario::Singles),
@@ -264,8 +264,8 @@ impl Arguments {
         }
     }
 
-    fn plan(&self) -> Result<Plan, Failure> {
-        let defaults = Plan::of(self.scenario()?);
+    fn build_plan(&self) -> Result<BenchmarkPlan, Failure> {
+        let defaults = BenchmarkPlan::for_scenario(self.selected_scenario()?);
         if self.scale != scale::ScaleArgs::default() {
             let options = "--nodes, --workload, --method, --quota, --cap and --p99-ms";
             return Err(Failure::usage(format!("{options} apply only to `scale`")));
@@ -279,11 +279,11 @@ impl Arguments {
         let rate =
             rate.map_err(|_| Failure::usage("--rate must be a positive whole number, except with `scale`"))?;
         let all_clients = self.clients.unwrap_or(defaults.clients).saturating_mul(self.processes);
-        let plan = Plan {
+        let plan = BenchmarkPlan {
             hosting: match (self.tls, self.server) {
-                (true, _) => Hosting::TlsServers,
-                (false, true) => Hosting::Servers,
-                (false, false) => Hosting::Embedded,
+                (true, _) => LedgerHosting::TlsServers,
+                (false, true) => LedgerHosting::Servers,
+                (false, false) => LedgerHosting::Embedded,
             },
             own_connections: self
                 .connections
@@ -329,10 +329,10 @@ impl Arguments {
             ..defaults
         };
         let plan = match self.duration {
-            Some(seconds) => plan.lasting(Duration::from_secs(seconds)),
+            Some(seconds) => plan.with_fixed_duration(Duration::from_secs(seconds)),
             None => plan,
         };
-        plan.check().map_err(|error| failure(&error))?;
+        plan.validate().map_err(|error| load_error_to_failure(&error))?;
         Ok(plan)
     }
 }
@@ -344,10 +344,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     if let Some(path) = arguments.reports.first() {
         return Err(Failure::usage(format!("{}: only `compare` reads reports", path.display()))
-            .help("fen bench compare FIRST.json SECOND.json"));
+            .with_help("fen bench compare FIRST.json SECOND.json"));
     }
     if arguments.part == Some(BenchProcessRole::Client) {
-        return clients::run_client(&client_of).map(|()| Exit::Done).map_err(|error| failure(&error));
+        return clients::run_client(&connect_for_task)
+            .map(|()| Exit::Done)
+            .map_err(|error| load_error_to_failure(&error));
     }
     if arguments.scenario == ScenarioName::Aging {
         return aging::run(arguments, json);
@@ -363,10 +365,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if arguments.scenario == ScenarioName::Overload {
         return overload::run(arguments, &program, json);
     }
-    let plan = arguments.plan()?;
+    let plan = arguments.build_plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {
         let part = if part == BenchProcessRole::Load { RestartRole::Load } else { RestartRole::Reopen };
-        return restart::run_role(part, &plan, data).map(|()| Exit::Done).map_err(|error| failure(&error));
+        return restart::run_role(part, &plan, data)
+            .map(|()| Exit::Done)
+            .map_err(|error| load_error_to_failure(&error));
     }
     let bar = StepProgress::default();
     let certificates = arguments.certificates.as_deref();
@@ -374,9 +378,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let external = ExternalCluster { addresses: &arguments.endpoint, certificates, client: &client };
     let external = (!arguments.endpoint.is_empty()).then_some(external);
     let report = scenario::run(&plan, RunHost { program: &program, external }, &bar);
-    bar.end();
-    let report = report.map_err(|error| failure(&error))?;
-    write_page(arguments.report.as_deref(), || html::page(&report))?;
+    bar.clear_bar();
+    let report = report.map_err(|error| load_error_to_failure(&error))?;
+    write_page(arguments.report.as_deref(), || html::render_report_page(&report))?;
     print_stdout(&format_report(&report, json)?)?;
     Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }
@@ -390,14 +394,15 @@ fn write_page(path: Option<&Path>, page: impl FnOnce() -> String) -> Result<(), 
 /// Compares two reports side by side.
 fn compare_two(arguments: &Arguments) -> Result<Exit, Failure> {
     let [first, second] = &arguments.reports[..] else {
-        return Err(Failure::usage("`compare` takes two reports")
-            .help("fen bench transfers --json > before.json; fen bench compare before.json after.json"));
+        return Err(Failure::usage("`compare` takes two reports").with_help(
+            "fen bench transfers --json > before.json; fen bench compare before.json after.json",
+        ));
     };
-    let read = |path: &Path| compare::read(path).map_err(|error| failure(&error));
+    let read = |path: &Path| compare::read(path).map_err(|error| load_error_to_failure(&error));
     let (first, second) = (read(first)?, read(second)?);
-    compare::check(&first, &second).map_err(|error| failure(&error))?;
+    compare::check_comparable(&first, &second).map_err(|error| load_error_to_failure(&error))?;
     write_page(arguments.report.as_deref(), || html::comparison_page(&first, &second))?;
-    print_stdout(&compare::text(&first, &second))?;
+    print_stdout(&compare::format_comparison(&first, &second))?;
     Ok(Exit::Done)
 }
 
@@ -406,7 +411,7 @@ fn format_report(report: &RunReport, json: bool) -> Result<String, Failure> {
         return Ok(report.to_string());
     }
     let line = report
-        .json()
+        .to_json()
         .map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;
     Ok(line + "\n")
 }
@@ -419,12 +424,12 @@ fn connect(addresses: &[String], certificates: Option<&Path>) -> Result<Client, 
     Ok(Client::new(addresses, options)?)
 }
 
-fn client_of(task: &ClientTask) -> Result<Client, LoadError> {
+fn connect_for_task(task: &ClientTask) -> Result<Client, LoadError> {
     connect(&task.addresses, task.certificates.as_deref())
 }
 
 /// Converts a load generator error to a command failure.
-pub(crate) fn failure(error: &LoadError) -> Failure {
+pub(crate) fn load_error_to_failure(error: &LoadError) -> Failure {
     match error {
         LoadError::Parameter(message) => Failure::usage(message.clone()),
         LoadError::Ledger(_)
@@ -443,12 +448,12 @@ pub(crate) fn failure(error: &LoadError) -> Failure {
 struct StepProgress(Mutex<Option<ProgressBar>>);
 
 impl StepProgress {
-    fn bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
+    fn lock_bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn end(&self) {
-        if let Some(bar) = self.bar().take() {
+    fn clear_bar(&self) {
+        if let Some(bar) = self.lock_bar().take() {
             bar.finish_and_clear();
         }
     }
@@ -456,12 +461,12 @@ impl StepProgress {
 
 impl ProgressWatch for StepProgress {
     fn step(&self, name: &'static str, total: u64) {
-        self.end();
-        *self.bar() = Some(progress::items_bar(name, total));
+        self.clear_bar();
+        *self.lock_bar() = Some(progress::items_bar(name, total));
     }
 
     fn done(&self, count: u64) {
-        if let Some(bar) = &*self.bar() {
+        if let Some(bar) = &*self.lock_bar() {
             bar.inc(count);
         }
     }

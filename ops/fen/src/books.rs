@@ -49,12 +49,12 @@ pub(crate) fn cluster_with_snapshot_reads(
             .connect(options.clone())
             .map(|client| client.with_stale_callback(warn_stale).with_snapshot_reads())
     };
-    Network::reach(1, connect).map_err(crate::connect::failure)
+    Network::reach(1, connect).map_err(crate::connect::client_failure)
 }
 
 fn connect_with_options(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
     let connect = || reach.connect(options.clone()).map(|client| client.with_stale_callback(warn_stale));
-    Network::reach(1, connect).map_err(crate::connect::failure)
+    Network::reach(1, connect).map_err(crate::connect::client_failure)
 }
 
 /// Warns once that a standby's data is stale, so that it is not mistaken for current.
@@ -90,7 +90,7 @@ pub(crate) fn cluster_args(address: &Address) -> ClusterArgs {
 
 impl LedgerArguments {
     /// Returns the data directory of a local ledger.
-    pub(crate) fn directory(&self) -> Option<&Path> {
+    pub(crate) fn data_directory(&self) -> Option<&Path> {
         self.address.data.as_deref()
     }
 
@@ -103,7 +103,7 @@ impl LedgerArguments {
     }
 
     /// Returns the arguments that identify this ledger, for commands printed for copy and paste.
-    pub(crate) fn arguments(&self) -> String {
+    pub(crate) fn to_shell_arguments(&self) -> String {
         let option = |name: &str, value: &str| format!(" --{name} {}", print::shell_quote(value));
         let path = |name: &str, path: &Path| option(name, &path.display().to_string());
         let data = self.address.data.as_deref().map(|data| path("data", data));

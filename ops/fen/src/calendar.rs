@@ -19,17 +19,17 @@ pub(crate) fn today() -> BusinessDate {
 }
 
 /// Returns the local date of a timestamp.
-pub(crate) fn day_of(timestamp: Timestamp) -> BusinessDate {
-    day_in(timestamp, &TimeZone::system())
+pub(crate) fn local_date_of(timestamp: Timestamp) -> BusinessDate {
+    date_in_zone(timestamp, &TimeZone::system())
 }
 
-fn day_in(timestamp: Timestamp, zone: &TimeZone) -> BusinessDate {
+fn date_in_zone(timestamp: Timestamp, zone: &TimeZone) -> BusinessDate {
     let instant = jiff::Timestamp::from_nanosecond(timestamp.get().into()).unwrap_or(jiff::Timestamp::MAX);
     business_date(instant.to_zoned(zone.clone()).date())
 }
 
 /// Returns the first and last timestamp of a range of days.
-pub(crate) fn timestamps(first: BusinessDate, last: BusinessDate) -> (Timestamp, Timestamp) {
+pub(crate) fn timestamp_range(first: BusinessDate, last: BusinessDate) -> (Timestamp, Timestamp) {
     let start_of = |date: BusinessDate| {
         let (year, month, day) = Day::from_number(date.get())?.ymd();
         let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()?;
@@ -52,7 +52,7 @@ mod tests {
         let instant = jiff::Timestamp::from_second(1_767_567_600).unwrap();
         let timestamp = Timestamp::new(u64::try_from(instant.as_nanosecond()).unwrap());
         let day = |text| BusinessDate::new(Day::parse(text).unwrap().number());
-        assert_eq!(day_in(timestamp, &TimeZone::fixed(offset(8))), day("2026-01-05"));
-        assert_eq!(day_in(timestamp, &TimeZone::UTC), day("2026-01-04"));
+        assert_eq!(date_in_zone(timestamp, &TimeZone::fixed(offset(8))), day("2026-01-05"));
+        assert_eq!(date_in_zone(timestamp, &TimeZone::UTC), day("2026-01-04"));
     }
 }

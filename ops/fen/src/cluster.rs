@@ -21,7 +21,7 @@ mod split;
 mod status;
 mod status_tables;
 
-use crate::connect::{ClusterArgs, FIRST_RESPONSE_TIMEOUT, block_on, failure};
+use crate::connect::{ClusterArgs, FIRST_RESPONSE_TIMEOUT, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::plural;
 use clap::{Args, Subcommand};
@@ -273,13 +273,13 @@ struct TransferLeaderArguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
-        Command::Prepare(options) => prepare::prepare(options, json)?,
+        Command::Prepare(options) => prepare::prepare_cluster(options, json)?,
         Command::Init(init) => {
             let configs = init.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
             let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
             let entries =
                 init.configs.iter().map(|file| read_node_entry(file)).collect::<Result<Vec<_>, _>>()?;
-            block_on(bootstrap(&configs, entries, (init.shards, init.replicas)))?;
+            block_on(bootstrap_cluster(&configs, entries, (init.shards, init.replicas)))?;
             let nodes = configs.len();
             let text = if json {
                 format!("{}\n", json!({"nodes": nodes, "shards": init.shards}))
@@ -310,8 +310,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let change = async |client: &Client| client.replace_node(lost, node).await;
             membership_change::apply_change(&replace.watch.reach, replace.watch.detach, json, &text, change)?;
         }
-        Command::Drain(drain) => drain::drain(&drain.reach, drain.node, json)?,
-        Command::Restart(options) => restart::restart(&options.reach, options.node, json)?,
+        Command::Drain(drain) => drain::drain_node(&drain.reach, drain.node, json)?,
+        Command::Restart(options) => restart::restart_nodes(&options.reach, options.node, json)?,
         Command::RemoveNode(remove) => {
             let node = remove.node;
             let text = format!("node {node} has left the cluster: stop it");
@@ -334,7 +334,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Command::Rebalance(options) => rebalance::run(options, json)?,
         Command::AddShard(options) => split::add_shard(options, json)?,
-        Command::CancelSplit(options) => split::cancel(options, json)?,
+        Command::CancelSplit(options) => split::cancel_split(options, json)?,
         Command::TransferLeader(transfer) => {
             let was_leader = block_on(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
             if was_leader && !json {
@@ -346,13 +346,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let change = async |client: &Client| client.upgrade(upgrade.to).await;
             membership_change::apply_change(&upgrade.watch.reach, upgrade.watch.detach, json, text, change)?;
         }
-        Command::Issue(options) => certificates::issue(options, json)?,
-        Command::Revoke(options) => certificates::revoke(options, json)?,
+        Command::Issue(options) => certificates::run_issue(options, json)?,
+        Command::Revoke(options) => certificates::run_revoke(options, json)?,
         Command::Backup(options) => backup::back_up(options, json)?,
         Command::Restore(options) => backup::restore(options, json)?,
-        Command::Archive(options) => archive::show(options, json)?,
+        Command::Archive(options) => archive::show_restorable_span(options, json)?,
         Command::RecoverShard(options) => recover_shard::run(options, json)?,
-        Command::Follow(options) => sites::follow(options, json)?,
+        Command::Follow(options) => sites::restore_standby_site(options, json)?,
         Command::Promote(options) => sites::promote::run(options, json)?,
         Command::Switchover(options) => sites::switchover::run(options, json)?,
         Command::Fence(options) => return sites::fence::run(options, json),
@@ -362,28 +362,28 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 /// Transfers a group's leadership to a node. Returns whether the node was already the leader.
 async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<bool, Failure> {
-    let client = reach.client()?;
-    let status = client.status().await.map_err(failure)?;
+    let client = reach.create_client()?;
+    let status = client.status().await.map_err(client_failure)?;
     // A leader accepts no commands during a transfer, even if the target never takes over, so check the
     // target first.
     if let Some(node) = status.nodes.iter().find(|node| node.id == to)
-        && let Ok(health) = reach.probe_client(&node.client_address).map_err(failure)?.health().await
+        && let Ok(health) = reach.probe_client(&node.client_address).map_err(client_failure)?.health().await
         && let Some(reason) = fen_api::cluster_status::stop_reason(&health, group)
     {
         return Err(Failure::rejected(format!("node {to} cannot become the leader: {reason}")));
     }
-    client.transfer_leader(group, to).await.map_err(failure)?;
+    client.transfer_leader(group, to).await.map_err(client_failure)?;
     Ok(status.groups.iter().any(|group_status| (group_status.group, group_status.leader) == (group, to)))
 }
 
 /// Bootstraps a cluster from running nodes with the given configurations.
-async fn bootstrap(
+async fn bootstrap_cluster(
     configs: &[Config],
     nodes: Vec<wire::Node>,
     (shards, replicas): (u32, u32),
 ) -> Result<(), Failure> {
     let first = configs.first().ok_or_else(|| Failure::usage("no node configuration was specified"))?;
-    let certificates = first.certificates().map_err(|error| Failure::usage(error.to_string()))?;
+    let certificates = first.read_pem_credentials().map_err(|error| Failure::usage(error.to_string()))?;
     let security = certificates.map(|pem| pem.client_security());
     let options = ClientOptions { security, ..ClientOptions::default() };
     // Try both the advertised address and the listen address: a published port may be unreachable from the
@@ -394,7 +394,7 @@ async fn bootstrap(
         nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listen_address).collect();
     addresses.dedup();
     let probe = Client::new(&addresses, options.clone())
-        .map_err(failure)?
+        .map_err(client_failure)?
         .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
     if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
         eprintln!(
@@ -402,8 +402,8 @@ async fn bootstrap(
             options.patience.as_secs()
         );
     }
-    let client = Client::new(&addresses, options).map_err(failure)?;
-    client.init_with_replicas(nodes, shards, replicas).await.map_err(failure)
+    let client = Client::new(&addresses, options).map_err(client_failure)?;
+    client.init_with_replicas(nodes, shards, replicas).await.map_err(client_failure)
 }
 
 /// Reads a node's id and advertised addresses from its configuration.

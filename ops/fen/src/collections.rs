@@ -51,15 +51,15 @@ principal and interest received in a month, as a share of what fell due in it fo
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        CollectionsCommand::List(arguments) => lists::list(arguments, json),
-        CollectionsCommand::Due(arguments) => lists::due(arguments, json),
-        CollectionsCommand::Show(arguments) => case::show(arguments, json),
-        CollectionsCommand::Assign(arguments) => case::assign(arguments, json),
-        CollectionsCommand::Note(arguments) => case::note(arguments, json),
-        CollectionsCommand::Promise(arguments) => case::promise(arguments, json),
-        CollectionsCommand::Remind(arguments) => lists::remind(arguments, json),
+        CollectionsCommand::List(arguments) => lists::list_overdue_loans(arguments, json),
+        CollectionsCommand::Due(arguments) => lists::list_loans_due_soon(arguments, json),
+        CollectionsCommand::Show(arguments) => case::show_case(arguments, json),
+        CollectionsCommand::Assign(arguments) => case::assign_cases(arguments, json),
+        CollectionsCommand::Note(arguments) => case::add_case_note(arguments, json),
+        CollectionsCommand::Promise(arguments) => case::add_payment_promise(arguments, json),
+        CollectionsCommand::Remind(arguments) => lists::run_reminders(arguments, json),
         CollectionsCommand::Quality(arguments) => reports::run_quality_report(arguments, json),
         CollectionsCommand::RollRates(arguments) => reports::roll_rates(arguments, json),
-        CollectionsCommand::Vintages(arguments) => reports::vintages(arguments, json),
+        CollectionsCommand::Vintages(arguments) => reports::show_vintage_curves(arguments, json),
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn set_token_file(file: Option<PathBuf>) {
 }
 
 /// Returns the bearer token, if there is one.
-fn token() -> Result<Option<Token>, ClientError> {
+fn load_bearer_token() -> Result<Option<Token>, ClientError> {
     let token = match TOKEN_FILE.get() {
         Some(file) => Token::in_file(file).map(Some).map_err(|reason| format!("--token: {reason}")),
         None => Token::from_environment(),
@@ -82,7 +82,7 @@ impl ClusterArgs {
     }
 
     /// Creates a client. Must be called inside the async runtime; see [`block_on`].
-    pub(crate) fn client(&self) -> Result<Client, Failure> {
+    pub(crate) fn create_client(&self) -> Result<Client, Failure> {
         self.client_with_timeout(DEFAULT_TIMEOUT)
     }
 
@@ -91,7 +91,7 @@ impl ClusterArgs {
         let security = self.certificates.as_deref().map(|dir| load_tls_settings(dir, false)).transpose();
         let security = security.map_err(Failure::unreachable)?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
-        Client::new(&self.endpoint, options).map_err(failure)
+        Client::new(&self.endpoint, options).map_err(client_failure)
     }
 
     /// Returns options for work that must survive leader changes and node restarts.
@@ -102,7 +102,7 @@ impl ClusterArgs {
 
     /// Creates a client with these options.
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
-        let client = Client::with_token(token()?, &self.endpoint, options)?
+        let client = Client::with_token(load_bearer_token()?, &self.endpoint, options)?
             .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
         if let Some(reason) = REASON.get() { client.with_reason(reason) } else { Ok(client) }
     }
@@ -113,13 +113,13 @@ impl ClusterArgs {
     }
 
     /// Returns the addresses formatted for display.
-    pub(crate) fn addresses(&self) -> String {
+    pub(crate) fn format_addresses(&self) -> String {
         self.endpoint.join(",")
     }
 
     /// Creates a client for one node with a short timeout, to check quickly whether it responds.
     pub(crate) fn probe_client(&self, address: &str) -> Result<Client, ClientError> {
-        let token = token()?;
+        let token = load_bearer_token()?;
         let security = self.certificates.as_deref().map(|dir| load_tls_settings(dir, token.is_some()));
         let security = security.transpose().map_err(ClientError::Setup)?;
         let options = ClientOptions { patience: PROBE_TIMEOUT, attempt: PROBE_TIMEOUT, security };
@@ -128,7 +128,7 @@ impl ClusterArgs {
 
     /// Creates a client with the given timeout, for slow calls.
     pub(crate) fn client_with_timeout(&self, timeout: Duration) -> Result<Client, Failure> {
-        self.connect(self.options_with_timeout(timeout)?).map_err(failure)
+        self.connect(self.options_with_timeout(timeout)?).map_err(client_failure)
     }
 
     /// Returns client options with the given timeout, for slow calls.
@@ -150,29 +150,30 @@ fn load_tls_settings(dir: &Path, has_token: bool) -> Result<ClientSecurity, Stri
 }
 
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
-    let has_token = token().map_err(failure)?.is_some();
+    let has_token = load_bearer_token().map_err(client_failure)?.is_some();
     load_tls_settings(dir, has_token).map_err(|reason| {
-        Failure::unreachable(reason).help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
+        Failure::unreachable(reason)
+            .with_help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
     })
 }
 
 /// Converts a client error to a command failure.
-pub(crate) fn failure(error: ClientError) -> Failure {
+pub(crate) fn client_failure(error: ClientError) -> Failure {
     fen_connection::ConnectionError::from(error).into()
 }
 
 /// Returns the failure for a cluster that is unreachable or sent an unexpected response.
 pub(crate) fn unreachable_failure(reason: String) -> Failure {
-    Failure::unreachable(reason).help(text!("cli-connect-check-that-cluster-is-running"))
+    Failure::unreachable(reason).with_help(text!("cli-connect-check-that-cluster-is-running"))
 }
 
 /// Returns the failure for a cluster whose disk is full.
 pub(crate) fn disk_full_failure(reason: String) -> Failure {
-    Failure::unreachable(reason).help(text!("cli-connect-free-space-on-disk-that-fen-cluster"))
+    Failure::unreachable(reason).with_help(text!("cli-connect-free-space-on-disk-that-fen-cluster"))
 }
 
 /// Creates the async runtime for network calls.
-pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
+pub(crate) fn create_runtime() -> Result<tokio::runtime::Runtime, Failure> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -181,5 +182,5 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
 
 /// Runs a future to completion on a new runtime.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    runtime()?.block_on(work)
+    create_runtime()?.block_on(work)
 }

@@ -8,7 +8,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::Client;
-use fen_console::{Embedded, Logins};
+use fen_console::{EmbeddedHost, LoginStore};
 use fen_customers::CustomerStore;
 use serde_json::json;
 use std::net::Ipv4Addr;
@@ -50,7 +50,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         block_on(serve(directory, arguments.port, json, print_url))?;
     } else {
         let connection = ClusterArgs::new(arguments.endpoint.clone(), arguments.certificates.clone());
-        print_url(&block_on(async { login_link(&connection.client()?).await })?)?;
+        print_url(&block_on(async { login_link(&connection.create_client()?).await })?)?;
     }
     Ok(Exit::Done)
 }
@@ -72,12 +72,12 @@ async fn serve(
     let ledger = Arc::new(open_existing(directory)?);
     let bind_error = |error: std::io::Error| {
         Failure::unreachable(format!("port {port}: {error}"))
-            .help("choose another port: --port 0 picks a free one")
+            .with_help("choose another port: --port 0 picks a free one")
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(bind_error)?;
     let address = listener.local_addr().map_err(bind_error)?;
-    let logins = Arc::new(Logins::default());
-    print_url(&format!("http://{address}{}", logins.link("")))?;
+    let logins = Arc::new(LoginStore::default());
+    print_url(&format!("http://{address}{}", logins.create_login_link("")))?;
     if !json {
         print_stdout(
             "Open the link in a browser on this machine; it works once. Press Ctrl-C to stop the console.\n",
@@ -87,7 +87,9 @@ async fn serve(
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let customers = Arc::new(CustomerStore::new(directory.join("customers"), 0));
-    let host = Embedded::new(ledger).with_files(directory.join("batches")).with_customers(customers);
+    let host = EmbeddedHost::new(ledger)
+        .with_files_directory(directory.join("batches"))
+        .with_customer_file(customers);
     let router = fen_console::routes(Arc::new(host), logins);
     tokio::select! {
         never = fen_console::serve(listener, router) => match never {},

@@ -1,18 +1,21 @@
 //! `fen cost`: the core ledger's hardware cost per account and year. The calculation is in `fen-loadgen`.
 
-use crate::bench::failure;
+use crate::bench::load_error_to_failure;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_loadgen::RunReport;
 use fen_loadgen::aging::AgingReport;
 use fen_loadgen::capacity::{Capacity, CostLine, Mean};
-use fen_loadgen::charts::short;
-use fen_loadgen::cost::{AccountLoad, cost_with, read_prices, read_report};
-use fen_loadgen::cost::{Assumption, BankScale, Cost, EXCLUDED_COSTS, Prices, assumptions, cost, scales};
+use fen_loadgen::charts::format_axis_label;
+use fen_loadgen::cost::{AccountLoad, calculate_cost_with_load, read_prices, read_report};
+use fen_loadgen::cost::{
+    Assumption, BankScale, Cost, EXCLUDED_COSTS, Prices, calculate_cost, costs_by_bank_size,
+    input_sensitivities,
+};
 use fen_loadgen::measure::to_f64;
 use fen_loadgen::scale::ScaleReport;
-use fen_loadgen::sizing::{Sizing, sizing};
+use fen_loadgen::sizing::{Sizing, calculate_sizing};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -90,23 +93,23 @@ struct CostJson<'a> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let reports: Result<Vec<RunReport>, _> = arguments.run.iter().map(|path| read_report(path)).collect();
-    let reports = reports.map_err(|error| failure(&error))?;
-    let mut prices = read_prices(&arguments.prices).map_err(|error| failure(&error))?;
+    let reports = reports.map_err(|error| load_error_to_failure(&error))?;
+    let mut prices = read_prices(&arguments.prices).map_err(|error| load_error_to_failure(&error))?;
     if let Some(percent) = arguments.cross_shard {
         prices.usage.cross_shard_share = f64::from(percent) / 100.0;
     }
     if let Some(path) = &arguments.scale {
         let adopted = ScaleReport::read(path).and_then(|report| report.set_cpu_factors(&mut prices.usage));
-        adopted.map_err(|error| failure(&error))?;
+        adopted.map_err(|error| load_error_to_failure(&error))?;
     }
-    let capacity = Capacity::fitted(&reports).map_err(|error| failure(&error))?;
-    let (cost, scales) = (cost(&capacity, &prices), scales(&capacity, &prices));
+    let capacity = Capacity::fit_to_reports(&reports).map_err(|error| load_error_to_failure(&error))?;
+    let (cost, scales) = (calculate_cost(&capacity, &prices), costs_by_bank_size(&capacity, &prices));
     let with_loans = lending_cost(arguments, &capacity, &prices)?;
-    let assumptions = assumptions(&capacity, &prices);
+    let assumptions = input_sensitivities(&capacity, &prices);
     let payments: BTreeSet<u64> =
         PAYMENTS_PER_DAY.into_iter().chain(arguments.payments_per_day.iter().copied()).collect();
     let plans: Vec<Sizing> =
-        payments.into_iter().map(|payments| sizing(&capacity, &prices, to_f64(payments))).collect();
+        payments.into_iter().map(|payments| calculate_sizing(&capacity, &prices, to_f64(payments))).collect();
     let commit = reports.first().map_or("", |report| report.commit.as_str());
     if json {
         let output = CostJson {
@@ -144,8 +147,8 @@ fn lending_cost(
     let open_loans_per_account = f64::from(arguments.open_loans) / 100.0;
     let load =
         AgingReport::read(path).and_then(|report| report.account_load(open_loans_per_account, &prices.usage));
-    let per_account = load.map_err(|error| failure(&error))?;
-    let cost = cost_with(capacity, prices, &per_account);
+    let per_account = load.map_err(|error| load_error_to_failure(&error))?;
+    let cost = calculate_cost_with_load(capacity, prices, &per_account);
     Ok(Some(LendingCost { open_loans_per_account, per_account, cost, reference_yuan: REFERENCE_YUAN }))
 }
 
@@ -155,8 +158,8 @@ fn format_lending(prices: &Prices, lending: &LendingCost) -> String {
         format!("\nWith microloans: {} yuan per account and year", format_yuan(cost.yuan_per_account_year)),
         format!(
             "{} accounts with {} open loans, {} years of history, {:.0} % of transfers between shards",
-            short(usage.accounts),
-            short(usage.accounts * lending.open_loans_per_account),
+            format_axis_label(usage.accounts),
+            format_axis_label(usage.accounts * lending.open_loans_per_account),
             usage.retention_years,
             usage.cross_shard_share * 100.0
         ),
@@ -237,11 +240,16 @@ fn format_model(capacity: &Capacity) -> String {
     );
     let line = |name: &str, line: CostLine, unit: f64| {
         let deviation = format!("{:.0} %", line.farthest * 100.0);
-        vec![name.to_owned(), short(line.base * unit), short(line.each_shard * unit), deviation]
+        vec![
+            name.to_owned(),
+            format_axis_label(line.base * unit),
+            format_axis_label(line.each_shard * unit),
+            deviation,
+        ]
     };
     let mean = |name: &str, mean: Mean| {
-        let range = format!("{} to {}", short(mean.least), short(mean.most));
-        vec![name.to_owned(), short(mean.mean), "-".to_owned(), range]
+        let range = format!("{} to {}", format_axis_label(mean.least), format_axis_label(mean.most));
+        vec![name.to_owned(), format_axis_label(mean.mean), "-".to_owned(), range]
     };
     let rows = [
         line("CPU us per transfer", capacity.cpu_per_transfer, 1e6),
@@ -257,7 +265,7 @@ fn format_model(capacity: &Capacity) -> String {
         Column::Number("per shard"),
         Column::Number("max deviation"),
     ];
-    out.push_str(&print::table(&columns, rows));
+    out.push_str(&print::render_table(&columns, rows));
     out
 }
 
@@ -273,15 +281,15 @@ fn format_scales(scales: &[BankScale]) -> String {
     ];
     let rows = scales.iter().map(|scale| {
         vec![
-            short(scale.accounts),
-            short(scale.nodes),
-            short(scale.nodes_per_million),
-            short(scale.shards),
+            format_axis_label(scale.accounts),
+            format_axis_label(scale.nodes),
+            format_axis_label(scale.nodes_per_million),
+            format_axis_label(scale.shards),
             format!("{}, needs {:.2} nodes", scale.first, scale.nodes_for_first),
             format_yuan(scale.yuan_per_account_year),
         ]
     });
-    format!("\nAs the bank grows\n{}", print::table(&columns, rows))
+    format!("\nAs the bank grows\n{}", print::render_table(&columns, rows))
 }
 
 /// Formats a number of days and the date on which they end.
@@ -313,18 +321,18 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
             plan.disk_gigabytes_per_day,
             plan.nodes,
         ];
-        values.map(short).into_iter().chain(days_and_end_date(plan.disk_days)).collect()
+        values.map(format_axis_label).into_iter().chain(days_and_end_date(plan.disk_days)).collect()
     });
-    format!("\nCapacity planning, all replicas\n{}", print::table(&columns, rows))
+    format!("\nCapacity planning, all replicas\n{}", print::render_table(&columns, rows))
 }
 
 fn format_assumptions(assumptions: &[Assumption]) -> String {
     let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
     let rows = assumptions.iter().map(|assumption| {
-        vec![assumption.name.to_owned(), short(assumption.value), format_yuan(assumption.doubled)]
+        vec![assumption.name.to_owned(), format_axis_label(assumption.value), format_yuan(assumption.doubled)]
     });
     let mut out = "\nAssumptions, and the result if each were doubled\n".to_owned();
-    out.push_str(&print::table(&columns, rows));
+    out.push_str(&print::render_table(&columns, rows));
     out.push_str("\nNot included\n");
     for layer in EXCLUDED_COSTS {
         let _infallible = writeln!(out, "  {layer}");

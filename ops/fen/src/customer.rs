@@ -9,8 +9,8 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
 use crate::loan::{LoanResponse, format_price};
-use crate::microfinance::takings::describe_all;
-use crate::order::{change_agreement, parse_amount};
+use crate::microfinance::takings::format_takings_loans;
+use crate::order::{parse_amount, submit_account_action};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -103,12 +103,12 @@ struct CustomerChangeArguments {
 
 impl CustomerChangeArguments {
     /// Returns the specified limits: per day, per year, on the balance and on debt.
-    fn limits(&self) -> [Option<&str>; 4] {
+    fn limit_arguments(&self) -> [Option<&str>; 4] {
         [&self.day_max, &self.year_max, &self.balance_max, &self.owed_max].map(Option::as_deref)
     }
 
     fn has_limits(&self) -> bool {
-        self.limits().iter().any(Option::is_some)
+        self.limit_arguments().iter().any(Option::is_some)
     }
 
     fn is_empty(&self) -> bool {
@@ -129,7 +129,7 @@ impl CustomerChangeArguments {
         if self.is_empty() {
             return Ok(None);
         }
-        let before = to_record(current)?;
+        let before = stored_or_default_record(current)?;
         let mut record = CustomerRecord {
             state: self.state.as_deref().map_or(Ok(before.state), parse_state)?,
             level: self.level.unwrap_or(before.level),
@@ -147,12 +147,12 @@ impl CustomerChangeArguments {
             let ledger = ledger.filter(|ledger| accounts.iter().all(|account| account.ledger == *ledger));
             record.ledger = ledger.ok_or_else(|| {
                 Failure::usage(text!("cli-customer-customer-accounts-are-in-several-currencies"))
-                    .help(text!("cli-customer-specify-currency-of-limits-with-currency"))
+                    .with_help(text!("cli-customer-specify-currency-of-limits-with-currency"))
             })?;
         }
         let limits =
             [&mut record.day_max, &mut record.year_max, &mut record.balance_max, &mut record.owed_max];
-        for (limit, text) in limits.into_iter().zip(self.limits()) {
+        for (limit, text) in limits.into_iter().zip(self.limit_arguments()) {
             match text {
                 Some("none") => *limit = None,
                 Some(text) => *limit = Some(Amount::new(parse_amount(text, record.ledger.get())?)),
@@ -171,7 +171,7 @@ fn parse_state(name: &str) -> Result<CustomerState, Failure> {
 }
 
 /// Returns the stored record, or an active customer without limits if there is none.
-fn to_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failure> {
+fn stored_or_default_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failure> {
     let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
         current.and_then(field).map(|minor| Amount::new(minor.0))
     };
@@ -203,7 +203,7 @@ fn account_agreements(
     Ok(connection.run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
 
-fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
+fn find_customer_record(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
     agreed.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
 }
 
@@ -214,7 +214,7 @@ fn store_record(
     record: &CustomerRecord,
 ) -> Result<(), Failure> {
     for account in accounts {
-        change_agreement(
+        submit_account_action(
             connection,
             account.id.get(),
             AgreementAction::SetCustomer(Box::new(record.clone())),
@@ -226,36 +226,35 @@ fn store_record(
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(CustomerCommand::Backup(options)) => return file::backup(options, json),
-        Some(CustomerCommand::Erase(options)) => return file::erase(options, json),
-        Some(CustomerCommand::Find(options)) => return file::find(options, json),
-        Some(CustomerCommand::Import(options)) => return file::import(options, json),
+        Some(CustomerCommand::Backup(options)) => return file::back_up_customer_file(options, json),
+        Some(CustomerCommand::Erase(options)) => return file::run_erase_customer(options, json),
+        Some(CustomerCommand::Find(options)) => return file::find_customers(options, json),
+        Some(CustomerCommand::Import(options)) => return file::import_customers(options, json),
         Some(CustomerCommand::Restore(options)) => return file::restore(options, json),
         None => {}
     }
     let connection = arguments.books.open()?;
     let customer = customer::customer_number(arguments.customer.unwrap_or_default());
-    let accounts = customer::accounts(connection.as_ref(), customer)?;
+    let accounts = customer::customer_accounts(connection.as_ref(), customer)?;
     let customer_file = file::open_customer_file(&arguments.books)?;
-    if let Some(specified) = arguments.details.specified() {
-        file::report_lagging_nodes(&customer_file.change(vec![(customer, specified)])?);
+    if let Some(specified) = arguments.details.specified_details() {
+        file::report_lagging_nodes(&customer_file.upsert_customers(vec![(customer, specified)])?);
     }
     // Nodes of an earlier release have no customer file.
-    let details = customer_file.details(customer).unwrap_or_default();
+    let details = customer_file.lookup_details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
         return Err(Failure::rejected(translate!("cli-customer-customer-does-not-exist", customer))
-            .help(text!("cli-customer-fen-search-accounts-lists-accounts")));
+            .with_help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
     let mut rules = account_agreements(connection.as_ref(), &accounts)?;
-    if let Some(record) = arguments.changes.apply_to(record_of(&rules), &accounts)? {
+    if let Some(record) = arguments.changes.apply_to(find_customer_record(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
             if let Some(unsettled_item) =
                 customer::first_unsettled_obligation(connection.as_ref(), &accounts)?
             {
-                return Err(
-                    file::unsettled_failure(&unsettled_item).help(text!("cli-customer-settle-balance-first"))
-                );
+                return Err(file::unsettled_failure(&unsettled_item)
+                    .with_help(text!("cli-customer-settle-balance-first")));
             }
         }
         store_record(connection.as_ref(), &accounts, &record)?;
@@ -266,7 +265,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let deposits = deposits.into_iter().flatten().collect();
     let mut loans = Vec::new();
     for account in &accounts {
-        let of_account = customer::loans(connection.as_ref(), account)?;
+        let of_account = customer::account_loans(connection.as_ref(), account)?;
         loans.extend(of_account.into_iter().map(|loan| (account.ledger.get(), loan)));
     }
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
@@ -311,7 +310,7 @@ impl CustomerReport {
         let loans: Vec<&LoanResponse> = self.loans.iter().map(|(_, loan)| loan).collect();
         let mut output = json!({"customer": self.customer.to_string(), "accounts": accounts, "loans": loans,
             "deposits": self.deposits});
-        if let Some(record) = record_of(&self.rules) {
+        if let Some(record) = find_customer_record(&self.rules) {
             output["record"] = json!(record);
         }
         if !self.takings_loans.is_empty() {
@@ -334,13 +333,13 @@ impl CustomerReport {
         if rows.is_empty() {
             String::new()
         } else {
-            print::table(&[Column::Text(""), Column::Text("")], rows) + "\n"
+            print::render_table(&[Column::Text(""), Column::Text("")], rows) + "\n"
         }
     }
 
     /// Formats the customer's status and limits. Empty if there is no record.
     fn format_status_and_limits(&self) -> String {
-        let Some(record) = record_of(&self.rules) else { return String::new() };
+        let Some(record) = find_customer_record(&self.rules) else { return String::new() };
         let ledger = record.ledger;
         let money = |minor: Option<MinorUnits<u128>>| {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))
@@ -364,10 +363,10 @@ impl CustomerReport {
             ),
         ];
         let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
-        print::table(&[Column::Text(""), Column::Number("")], rows) + "\n"
+        print::render_table(&[Column::Text(""), Column::Number("")], rows) + "\n"
     }
 
-    fn deposits(&self) -> String {
+    fn render_deposits_table(&self) -> String {
         if self.deposits.is_empty() {
             return String::new();
         }
@@ -391,7 +390,7 @@ impl CustomerReport {
                 print::money(ledger, deposit.accrued.0),
             ]
         });
-        String::from("\n") + &print::table(&columns, rows)
+        String::from("\n") + &print::render_table(&columns, rows)
     }
 
     fn to_text(&self) -> String {
@@ -423,11 +422,11 @@ impl CustomerReport {
             + "\n"
             + &self.format_contacts()
             + &self.format_status_and_limits()
-            + &print::table(&columns, rows)
-            + &self.deposits();
+            + &print::render_table(&columns, rows)
+            + &self.render_deposits_table();
         if !self.takings_loans.is_empty() {
             out.push('\n');
-            out += &describe_all(&self.takings_loans);
+            out += &format_takings_loans(&self.takings_loans);
         } else if loans.is_empty() {
             out += &translate_paragraph!("cli-customer-no-loans");
         }
@@ -463,7 +462,7 @@ impl CustomerReport {
             ]);
         }
         out.push('\n');
-        out + &print::table(&columns, rows)
+        out + &print::render_table(&columns, rows)
     }
 }
 

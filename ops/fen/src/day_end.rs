@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         DayEndCommand::Run { through, books, files, rules } => {
             let rules = batch::load_processing_rules(rules.as_deref())?;
-            let location = BatchLocation::from(books.clone()).with_files(files.clone());
+            let location = BatchLocation::from(books.clone()).with_files_directory(files.clone());
             // With an explicit date, this may be the first command on a new ledger.
             let bank = if through.is_some() { location.open() } else { location.open_existing() };
             close_business_days(&bank?, &rules, *through, json)
@@ -107,13 +107,13 @@ fn close_business_days(
     let through = match (through, status.business_date) {
         (Some(day), _) if day.number() <= 0 => {
             return Err(Failure::rejected(translate!("cli-day-end-is-before-1970-01-02", day))
-                .help(text!("cli-day-end-check-year")));
+                .with_help(text!("cli-day-end-check-year")));
         }
         (Some(day), _) => BusinessDate::new(day.number()),
         (None, Some(current_date)) => current_date,
         (None, None) => {
             return Err(Failure::rejected(text!("cli-common-ledger-has-no-business-date-yet"))
-                .help(text!("cli-day-end-specify-day-to-close")));
+                .with_help(text!("cli-day-end-specify-day-to-close")));
         }
     };
     if confirm::is_interactive()
@@ -121,7 +121,7 @@ fn close_business_days(
         && !confirm::prompt_yes_no(&question)?
     {
         return Err(Failure::rejected(text!("cli-day-end-no-day-was-closed"))
-            .help(text!("cli-day-end-specify-another-day")));
+            .with_help(text!("cli-day-end-specify-another-day")));
     }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
@@ -187,10 +187,10 @@ fn day_end_failure(through: BusinessDate, last: &DayEndReply) -> Failure {
             days_at_once_max = DAYS_AT_ONCE_MAX,
             status
         ))
-        .help(text!("cli-day-end-check-year-if-it-is-correct-close"));
+        .with_help(text!("cli-day-end-check-year-if-it-is-correct-close"));
     }
     Failure::rejected(format!("{day}: {status}"))
-        .help(translate!("cli-day-end-business-date-is-business-date", business_date))
+        .with_help(translate!("cli-day-end-business-date-is-business-date", business_date))
 }
 
 fn format_status(status: &DayEndStatus) -> String {

@@ -12,10 +12,10 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
-use crate::model::{ErrorJson, file_failure, to_line};
+use crate::model::{ErrorJson, file_failure, serialize_json_line};
 use clap::Args;
 use fen_connection::{Connection, ConnectionError};
-use fen_credit::{FeatureReader, Scratch, open_policy};
+use fen_credit::{FeatureReader, ScorerScratch, open_policy};
 use fen_export::Address;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
@@ -63,9 +63,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let line_decider = LineDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
     line_decider.check_disbursable()?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
-    let mut scratch = Scratch::default();
+    let mut scratch = ScorerScratch::default();
     let case_context =
-        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
+        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now_unix_seconds() };
     for_each_line(&mut |line, number| {
         let case = line.and_then(|line| case::parse_application(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
@@ -78,7 +78,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         };
         match output_text {
             Ok(output_text) => Ok(output_text),
-            Err(errors) if json => Ok((to_line(&ErrorJson { error: &errors })?, false)),
+            Err(errors) if json => Ok((serialize_json_line(&ErrorJson { error: &errors })?, false)),
             Err(errors) => Ok((errors.to_message(), false)),
         }
     })
@@ -89,10 +89,10 @@ pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> R
     let line_decider = LineDecider::open(policy, Some(books), None, false)?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
     let case_context =
-        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
+        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now_unix_seconds() };
     let case = case::parse_application(line.as_bytes(), 1, &mut reader, &case_context);
     let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
-    let output_text = line_decider.decide_case(&case, 1, &mut Scratch::default())?;
+    let output_text = line_decider.decide_case(&case, 1, &mut ScorerScratch::default())?;
     Ok(output_text.map_err(|errors| Failure::rejected(errors.to_message()))?.0)
 }
 
@@ -108,7 +108,7 @@ fn open_decision_ledger(arguments: &Arguments) -> Result<Option<Arc<dyn Connecti
     }
 }
 
-fn now() -> u64 {
+fn now_unix_seconds() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
@@ -123,7 +123,7 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
     let write_error = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     // Accept a byte order mark or UTF-16, as written by Windows and spreadsheets.
     let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock(), None));
-    let mut output = fen_export::output();
+    let mut output = fen_export::lock_stdout();
     let (mut buffer, mut exit) = (Vec::new(), Exit::Done);
     for number in 1_u64.. {
         let line = match next_line(&mut input, &mut buffer, LINE_SIZE_MAX).map_err(read_error)? {
@@ -183,7 +183,7 @@ impl<'b> LineDecider<'b> {
         &self,
         case: &CreditApplication,
         number: u64,
-        scratch: &mut Scratch,
+        scratch: &mut ScorerScratch,
     ) -> Result<Result<(String, bool), LineErrors>, Failure> {
         let (decision, recorded) = match self.credit.decide(case, scratch) {
             Ok(decided) => decided,
@@ -193,7 +193,7 @@ impl<'b> LineDecider<'b> {
             Err(error) => return Err(error.into()),
         };
         let output_text = if self.json {
-            to_line(&DecisionJson::new(&decision, case, &recorded))?
+            serialize_json_line(&DecisionJson::new(&decision, case, &recorded))?
         } else {
             output::format_decision(&decision, case, number, self.credit.decider(), &recorded)
         };

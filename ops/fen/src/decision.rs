@@ -7,11 +7,11 @@ use crate::books::LedgerArguments;
 use crate::decide::for_each_line;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
-use crate::model::{ErrorJson, file_failure, to_line};
-use crate::order::{change_agreement, print_outcome};
+use crate::model::{ErrorJson, file_failure, serialize_json_line};
+use crate::order::{print_outcome, submit_account_action};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
-use fen_credit::{Decider, Decision, FeatureReader, Request, Scratch, open_policy};
+use fen_credit::{Decider, Decision, DecisionRequest, FeatureReader, ScorerScratch, open_policy};
 use fen_workflows::credit::case::{CreditApplication, LineErrors, ParseContext, parse_application};
 use fen_workflows::credit::record::{DecisionRecorder, StoredDecision};
 use serde::Serialize;
@@ -80,20 +80,20 @@ struct WithdrawDecisionArguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        DecisionCommand::Check(arguments) => check(arguments, json),
-        DecisionCommand::Show(arguments) => show(arguments, json),
-        DecisionCommand::Withdraw(arguments) => withdraw(arguments, json),
+        DecisionCommand::Check(arguments) => check_recorded_decisions(arguments, json),
+        DecisionCommand::Show(arguments) => show_decision(arguments, json),
+        DecisionCommand::Withdraw(arguments) => withdraw_consent(arguments, json),
     }
 }
 
-fn show(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, Failure> {
+fn show_decision(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
-    let Some(found) = recorder.find(&arguments.case)? else {
+    let Some(found) = recorder.find_decision(&arguments.case)? else {
         return Err(Failure::rejected(format!("no decision is recorded for case {}", arguments.case)));
     };
     if json {
-        print_stdout(&to_line(&found)?)?;
+        print_stdout(&serialize_json_line(&found)?)?;
         return Ok(Exit::Done);
     }
     let StoredDecision { decision, cause, score, model, policy, features, hash, .. } = &found;
@@ -101,15 +101,15 @@ fn show(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, Failure> 
         "{}: {decision} ({cause}), score {score}, on {}\n  model     {model}\n  policy    {policy}\n  features  {features}\n  \
          decision  {hash}\n",
         arguments.case,
-        day_of(&found)
+        decision_date_text(&found)
     ))?;
     Ok(Exit::Done)
 }
 
-fn withdraw(arguments: &WithdrawDecisionArguments, json: bool) -> Result<Exit, Failure> {
+fn withdraw_consent(arguments: &WithdrawDecisionArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let action = AgreementAction::WithdrawConsent { consent: arguments.consent };
-    let outcome = change_agreement(books.as_ref(), arguments.account, action)?;
+    let outcome = submit_account_action(books.as_ref(), arguments.account, action)?;
     print_outcome(&outcome, &[], "The consent is withdrawn: decisions no longer use its records.", json)
 }
 
@@ -123,14 +123,14 @@ struct CheckedJson<'a> {
     hash: String,
 }
 
-fn check(arguments: &CheckDecisionArguments, json: bool) -> Result<Exit, Failure> {
+fn check_recorded_decisions(arguments: &CheckDecisionArguments, json: bool) -> Result<Exit, Failure> {
     let decider = open_policy(&arguments.policy).map_err(|error| file_failure(&arguments.policy, &error))?;
     let books = arguments.books.open()?;
     let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
-    let (mut reader, mut scratch) = (FeatureReader::new(decider.schema()), Scratch::default());
+    let (mut reader, mut scratch) = (FeatureReader::new(decider.schema()), ScorerScratch::default());
     let failed = RefCell::new(None);
     let decided_at = |id: Option<&str>| {
-        let found = id.map_or(Ok(None), |id| recorder.find(id));
+        let found = id.map_or(Ok(None), |id| recorder.find_decision(id));
         found
             .unwrap_or_else(|failure| {
                 failed.replace(Some(failure.into()));
@@ -149,44 +149,44 @@ fn check(arguments: &CheckDecisionArguments, json: bool) -> Result<Exit, Failure
             return Err(failure);
         }
         match case {
-            Ok(case) => reproduce(&recorder, &decider, &case, &mut scratch, json),
-            Err(errors) if json => Ok((to_line(&ErrorJson { error: &errors })?, false)),
+            Ok(case) => reproduce_decision(&recorder, &decider, &case, &mut scratch, json),
+            Err(errors) if json => Ok((serialize_json_line(&ErrorJson { error: &errors })?, false)),
             Err(errors) => Ok((errors.to_message(), false)),
         }
     })
 }
 
 /// Decides a case again and reports whether the result matches the recorded one.
-fn reproduce(
+fn reproduce_decision(
     recorder: &DecisionRecorder,
     decider: &Decider,
     case: &CreditApplication,
-    scratch: &mut Scratch,
+    scratch: &mut ScorerScratch,
     json: bool,
 ) -> Result<(String, bool), Failure> {
     let id = case.id.as_deref().unwrap_or_default();
-    let found = recorder.find(id)?;
-    let request = Request {
+    let found = recorder.find_decision(id)?;
+    let request = DecisionRequest {
         subject: case.subject(),
         amount: case.amount,
         shared: &case.shared,
-        ..Request::new(&case.features)
+        ..DecisionRequest::new(&case.features)
     };
     let request = found.as_ref().map_or(request, |recorded| recorded.original_request(&request));
     let decision = decider.decide(&request, scratch);
     let differs = match &found {
         None => Some("no decision is recorded for this case"),
-        Some(recorded) => difference(recorded, &decision),
+        Some(recorded) => first_difference(recorded, &decision),
     };
     let is_repeated = differs.is_none();
     let output = if json {
         let hash = decision.hash().to_string();
-        to_line(&CheckedJson { id, is_repeated, differs, recorded: found.as_ref(), hash })?
+        serialize_json_line(&CheckedJson { id, is_repeated, differs, recorded: found.as_ref(), hash })?
     } else {
         match (differs, &found) {
             (None, Some(recorded)) => {
                 let StoredDecision { decision, score, .. } = recorded;
-                format!("{id}: as recorded on {}: {decision}, score {score}\n", day_of(recorded))
+                format!("{id}: as recorded on {}: {decision}, score {score}\n", decision_date_text(recorded))
             }
             (description, _) => format!("{id}: not reproduced: {}\n", description.unwrap_or_default()),
         }
@@ -194,12 +194,12 @@ fn reproduce(
     Ok((output, is_repeated))
 }
 
-fn day_of(recorded: &StoredDecision) -> &str {
+fn decision_date_text(recorded: &StoredDecision) -> &str {
     recorded.decided_on.as_deref().unwrap_or("an unknown day")
 }
 
 /// Returns the first difference between a decision and its record.
-fn difference(recorded: &StoredDecision, decision: &Decision) -> Option<&'static str> {
+fn first_difference(recorded: &StoredDecision, decision: &Decision) -> Option<&'static str> {
     let parts = [
         ("it was decided with a different policy", &recorded.policy, decision.policy.to_string()),
         ("it was decided with a different model", &recorded.model, decision.model.to_string()),

@@ -12,7 +12,7 @@ mod load;
 mod sample_bank;
 
 use crate::connect::block_on;
-use crate::dev::{console_link, supervise, until_stopped};
+use crate::dev::{console_link, supervise_nodes, until_stopped};
 use crate::errors::{ledger_stopped, open};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
@@ -78,14 +78,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         narrate(&earmarking::run(&ledger, directory.path())?)?;
     }
     let crash = crash::crash_and_recover(&ledger_dir)?;
-    narrate(&crash.describe())?;
+    narrate(&crash.to_text())?;
 
     let ledger = open(&ledger_dir)?;
     let load = load::run(&ledger)?;
-    narrate(&load.describe())?;
+    narrate(&load.to_text())?;
     let cluster_run = cluster::run(&directory.path().join("cluster"))?;
-    narrate(&cluster_run.text())?;
-    let tour = conclude(&ledger, &crash, &load, &cluster_run, started, narrate)?;
+    narrate(&cluster_run.to_text())?;
+    let tour = print_conclusion(&ledger, &crash, &load, &cluster_run, started, narrate)?;
     if json {
         let text = serde_json::to_string(&tour);
         print_stdout(
@@ -121,11 +121,11 @@ async fn keep_nodes_running(
             cluster_dir.display()
         )
     })?;
-    until_stopped(supervise(&mut cluster)).await
+    until_stopped(supervise_nodes(&mut cluster)).await
 }
 
 /// Prints the trial balance and suggestions for next steps.
-fn conclude(
+fn print_conclusion(
     ledger: &Ledger,
     crash: &crash::CrashReport,
     load: &load::LoadReport,
@@ -142,14 +142,14 @@ fn conclude(
         digest: &digest,
         seconds: started.elapsed().as_secs_f64(),
     };
-    let conclusion = if finding.passed() {
+    let conclusion = if finding.has_passed() {
         "every balance is the sum of its entries"
     } else {
         "THE LEDGER IS INCONSISTENT"
     };
     narrate(&format!(
         "{}{}  {} entries recalculated: {conclusion}.\n  digest {digest}\n{}",
-        heading("14. Trial balance of the first ledger"),
+        format_heading("14. Trial balance of the first ledger"),
         finding.trial_balance(),
         print::count(audit.transfers),
         next_steps(started)
@@ -165,14 +165,14 @@ fn conclude(
         cluster_lost: cluster_run.lost,
         cluster_doubled: cluster_run.duplicated,
         cluster_faults: cluster_run.errors.clone(),
-        verified: finding.passed() && cluster_run.is_verified,
+        verified: finding.has_passed() && cluster_run.is_verified,
         digest: digest.clone(),
         seconds: started.elapsed().as_secs_f64(),
     })
 }
 
 /// Formats a section heading.
-fn heading(text: &str) -> String {
+fn format_heading(text: &str) -> String {
     format!("\n{text}\n{}\n", "-".repeat(text.chars().count()))
 }
 
@@ -186,7 +186,7 @@ fn next_steps(started: Instant) -> String {
          --help, fen cost   full benchmarks, and yuan per account and year\n  README.md, \
          ARCHITECTURE.md   how to embed it, and how it is built\n\nThe tour took {:.1} s and leaves \
          nothing behind.\n",
-        heading("Next steps"),
+        format_heading("Next steps"),
         started.elapsed().as_secs_f64()
     )
 }

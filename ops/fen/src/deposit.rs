@@ -5,8 +5,8 @@ use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    CommandOutcome, change_agreement, format_money, next_step, parse_amount, print_outcome, require_account,
-    require_success, to_json_line,
+    CommandOutcome, format_money, next_step, parse_amount, print_outcome, require_account, require_success,
+    submit_account_action, to_json_line,
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -136,12 +136,12 @@ struct SweepArguments {
     books: LedgerArguments,
 }
 
-fn sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failure> {
+fn set_or_end_sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failure> {
     let connection = request.books.open()?;
     let name = print::format_id(request.account);
     let ids = [("account_id", request.account)];
     let Some(to) = request.to else {
-        let outcome = change_agreement(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
+        let outcome = submit_account_action(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
         return print_outcome(
             &outcome,
             &ids,
@@ -153,7 +153,7 @@ fn sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failure> {
     let parse = |text: Option<&str>| text.map(|text| parse_amount(text, ledger).map(Amount::new)).transpose();
     let (ceiling, floor) = (parse(request.ceiling.as_deref())?, parse(request.floor.as_deref())?);
     let action = AgreementAction::SetSweep(sweep::Sweep { to: AccountId::new(to), ceiling, floor });
-    let outcome = change_agreement(connection.as_ref(), request.account, action)?;
+    let outcome = submit_account_action(connection.as_ref(), request.account, action)?;
     let (sum, to) = (|amount: Amount| format_money(ledger, amount.get()), print::format_id(to));
     let message_parts = [
         ceiling.map(|ceiling| {
@@ -189,7 +189,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 effective_on: if on.is_none() && is_first_day {
                     calendar::today()
                 } else {
-                    input::effective_on(on)?
+                    input::to_effective_date(on)?
                 },
                 act: AgreementAction::OpenDeposit { product_id: *product, renews: *renew },
             };
@@ -205,7 +205,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         DepositCommand::Close { account, books } => {
             let connection = books.open()?;
-            let outcome = change_agreement(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
+            let outcome =
+                submit_account_action(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
             let name = print::format_id(*account);
             let next =
                 next_step(text!("cli-deposit-to-see-what-was-posted"), &format!("statement {name}"), books);
@@ -223,16 +224,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 translate!("cli-deposit-now-has-value-date", transfer = print::format_id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
-        DepositCommand::Sweep(request) => sweep(request, json),
+        DepositCommand::Sweep(request) => set_or_end_sweep(request, json),
         DepositCommand::Reactivate { account, books } => {
             let connection = books.open()?;
-            let outcome = change_agreement(connection.as_ref(), *account, AgreementAction::Reactivate)?;
+            let outcome = submit_account_action(connection.as_ref(), *account, AgreementAction::Reactivate)?;
             let message =
                 translate!("cli-deposit-account-is-active-again", account = print::format_id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         DepositCommand::Interest(request) => request.run(json),
-        DepositCommand::Show { account, books } => show(*account, books.open()?.as_ref(), json),
+        DepositCommand::Show { account, books } => show_deposit(*account, books.open()?.as_ref(), json),
     }
 }
 
@@ -275,17 +276,17 @@ fn set_value_date(
     // If interest depends on the total balance, the correction needs the account's history.
     let correction =
         fen_workflows::interest::value_date_correction(connection, account_id, transfer_id, value_on).ok();
-    change_agreement(connection, account, action(correction))
+    submit_account_action(connection, account, action(correction))
 }
 
-fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
     let Some(deposit) = connection.run_report(report_query::Deposits(vec![id]))?.pop().flatten() else {
         return Err(Failure::rejected(translate!(
             "cli-deposit-account-is-not-deposit-account",
             account = print::format_id(account)
         ))
-        .help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")));
+        .with_help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")));
     };
     if json {
         print_stdout(&to_json_line(&deposit)?)?;
@@ -325,6 +326,6 @@ fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         (text!("cli-deposit-topped-up-to"), sweep_row(|sweep| sweep.floor, text!("cli-deposit-funded-from"))),
     ];
     let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
-    print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;
+    print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
     Ok(Exit::Done)
 }

@@ -59,24 +59,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let is_new = !arguments.data.join("node-1.toml").exists();
     let files = LocalClusterLayout { nodes, port, is_plaintext, hosts: NodeIpAssignment::Loopback }
         .ensure_config_files(&arguments.data)
-        .map_err(failure)?;
+        .map_err(local_cluster_failure)?;
     let program = std::env::current_exe()
         .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     if !is_plaintext {
-        enable_browser_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET)).map_err(failure)?;
+        enable_browser_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET))
+            .map_err(local_cluster_failure)?;
     }
     if is_new && nodes > DEFAULT_TIMING_NODES_MAX {
-        set_timing(&files, &SHARED_CPU_TIMING).map_err(failure)?;
+        set_timing(&files, &SHARED_CPU_TIMING).map_err(local_cluster_failure)?;
     }
-    let mut cluster = LocalCluster::start(&program, &files).map_err(failure)?;
+    let mut cluster = LocalCluster::start(&program, &files).map_err(local_cluster_failure)?;
     block_on(until_stopped(async {
-        cluster.bootstrap(arguments.shards).await.map_err(failure)?;
+        cluster.bootstrap(arguments.shards).await.map_err(local_cluster_failure)?;
         if is_new
             && arguments.shards > 1
             && !cluster
                 .spread_replicas_and_leaders(arguments.shards, SPREAD_TIMEOUT)
                 .await
-                .map_err(failure)?
+                .map_err(local_cluster_failure)?
         {
             eprintln!("fen: the shards are not yet spread evenly; see `fen cluster status`");
         }
@@ -85,8 +86,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         } else {
             format!(" --certificates {}", arguments.data.display())
         };
-        for index in 0..cluster.size() {
-            let (id, process, _, address) = cluster.node(index);
+        for index in 0..cluster.node_count() {
+            let (id, process, _, address) = cluster.node_details(index);
             print_stdout(&format!(
                 "node {id}: process {}, clients {address}\n",
                 process.unwrap_or_default()
@@ -98,10 +99,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         // they are up.
         print_stdout(&format!(
             "{} nodes are up; Ctrl-C stops them\n  fen cluster status --endpoint {}{certificates}\nconsole: {console}\n",
-            cluster.size(),
+            cluster.node_count(),
             cluster.endpoints().join(",")
         ))?;
-        supervise(&mut cluster).await
+        supervise_nodes(&mut cluster).await
     }))?;
     Ok(Exit::Done)
 }
@@ -117,13 +118,13 @@ pub(crate) async fn console_link(
     crate::console::login_link(&reach.client_without_token()?).await
 }
 
-fn failure(error: LocalError) -> Failure {
+fn local_cluster_failure(error: LocalError) -> Failure {
     match error {
         LocalError::LayoutMismatch(_) | LocalError::SecurityMismatch { .. } | LocalError::Config(_) => {
             Failure::usage(error.to_string())
         }
         LocalError::Io { .. } | LocalError::Certificates(_) => Failure::unreachable(error.to_string()),
-        LocalError::Client(error) => crate::connect::failure(error),
+        LocalError::Client(error) => crate::connect::client_failure(error),
     }
 }
 
@@ -143,19 +144,19 @@ pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>
 }
 
 /// Restarts nodes that exit, indefinitely.
-pub(crate) async fn supervise(cluster: &mut LocalCluster) -> Result<(), Failure> {
-    let mut down_since: Vec<Option<Instant>> = vec![None; cluster.size()];
+pub(crate) async fn supervise_nodes(cluster: &mut LocalCluster) -> Result<(), Failure> {
+    let mut down_since: Vec<Option<Instant>> = vec![None; cluster.node_count()];
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         for (index, down_since) in down_since.iter_mut().enumerate() {
             if let Some(status) = cluster.exit_status(index) {
-                let (_, _, file, _) = cluster.node(index);
+                let (_, _, file, _) = cluster.node_details(index);
                 print_stdout(&format!("{} exited ({status}); restarting it\n", file.display()))?;
                 *down_since = Some(Instant::now());
             } else if down_since.is_some_and(|since| since.elapsed() >= RESTART_DELAY) {
-                cluster.start_node(index).map_err(failure)?;
+                cluster.start_node(index).map_err(local_cluster_failure)?;
                 *down_since = None;
-                let (_, process, file, _) = cluster.node(index);
+                let (_, process, file, _) = cluster.node_details(index);
                 print_stdout(&format!("{} is process {}\n", file.display(), process.unwrap_or_default()))?;
             }
         }

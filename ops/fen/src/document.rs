@@ -129,7 +129,7 @@ struct PeriodArguments {
 }
 
 impl PeriodArguments {
-    fn days(&self) -> Result<StatementDays, Failure> {
+    fn to_statement_days(&self) -> Result<StatementDays, Failure> {
         let days = self.month.map_or((self.from, self.to), |(first, last)| (Some(first), Some(last)));
         if days.0.zip(days.1).is_some_and(|(first, last)| first > last) {
             return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
@@ -142,7 +142,7 @@ impl PeriodArguments {
 #[derive(Args, Debug)]
 pub(crate) struct DocumentOptions {
     /// The language: en or zh [default: from paper.toml, or en].
-    #[arg(long, value_name = "LANGUAGE", value_parser = language)]
+    #[arg(long, value_name = "LANGUAGE", value_parser = parse_language)]
     language: Option<Language>,
     /// The directory with paper.toml and payment files [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
@@ -168,12 +168,12 @@ fn parse_month(text: &str) -> Result<(Day, Day), String> {
     first.zip(last).ok_or_else(|| translate!("cli-document-is-not-month-like-2026-11", text))
 }
 
-fn language(text: &str) -> Result<Language, String> {
+fn parse_language(text: &str) -> Result<Language, String> {
     Language::from_tag(text)
         .ok_or_else(|| translate!("cli-document-is-not-supported-document-language", text))
 }
 
-fn failure(error: DocumentError) -> Failure {
+fn document_failure(error: DocumentError) -> Failure {
     let message = i18n::render(&error.message());
     match error {
         DocumentError::Ledger(error) => error.into(),
@@ -199,7 +199,7 @@ struct DocumentContext {
 impl DocumentContext {
     fn open(options: &DocumentOptions) -> Result<Self, Failure> {
         let bank = options.books.open_with_files(options.files.clone())?;
-        let settings = DocumentSettings::read_from_dir(bank.directory()).map_err(failure)?;
+        let settings = DocumentSettings::read_from_dir(bank.directory()).map_err(document_failure)?;
         Ok(Self {
             customers: customer::customer_file_of_ledger(&options.books)?,
             language: options.language.unwrap_or_else(|| settings.default_language()),
@@ -210,7 +210,7 @@ impl DocumentContext {
         })
     }
 
-    fn source(&self) -> DocumentSource<'_> {
+    fn document_source(&self) -> DocumentSource<'_> {
         DocumentSource {
             connection: self.books.as_ref(),
             customers: Some(self.customers.as_ref()),
@@ -236,21 +236,22 @@ impl DocumentContext {
 
     /// Emails a document to its customer and moves the file to the sent directory. Returns whether the
     /// customer has an address.
-    fn mail(
+    fn email_document(
         &self,
         (document, account): (&CustomerDocument, AccountId),
         (format, bytes): (DocumentFormat, &[u8]),
         (path, outbox): (&Path, &SentStatements),
     ) -> Result<bool, Failure> {
-        let details = self.customers.details(fen_workflows::customer::customer_number(account.get()))?;
+        let details =
+            self.customers.lookup_details(fen_workflows::customer::customer_number(account.get()))?;
         let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
         let Some(address) = addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_address(text))
         else {
             return Ok(false);
         };
         let name = format!("{}.{}", document.file_name, format.extension());
-        outbox.record(&name, &document.named_customers).map_err(outbox_failure(outbox))?;
-        document.send(address, (format, bytes), &self.settings).map_err(failure)?;
+        outbox.record_named_customers(&name, &document.named_customers).map_err(outbox_failure(outbox))?;
+        document.send(address, (format, bytes), &self.settings).map_err(document_failure)?;
         std::fs::rename(path, outbox.0.join(name)).map_err(outbox_failure(outbox))?;
         Ok(true)
     }
@@ -269,14 +270,14 @@ pub(crate) fn write_reminders(
     let outbox = SentStatements(folder.to_owned());
     outbox.register(&context.folder).map_err(outbox_failure(&outbox))?;
     for loan in loans {
-        let document = match context.source().reminder(*loan) {
+        let document = match context.document_source().build_reminder(*loan) {
             // The borrower has paid since the list was read.
             Err(DocumentError::NothingToReport(_)) => continue,
-            document => document.map_err(failure)?,
+            document => document.map_err(document_failure)?,
         };
         let name = format!("{}.{}", document.file_name, DocumentFormat::Pdf.extension());
-        let bytes = context.render(&document, DocumentFormat::Pdf).map_err(failure)?;
-        outbox.record(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
+        let bytes = context.render(&document, DocumentFormat::Pdf).map_err(document_failure)?;
+        outbox.record_named_customers(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
         DocumentContext::write(&bytes, Some(&folder.join(name)))?;
     }
     Ok(())
@@ -297,8 +298,8 @@ fn write_document(
         })?,
     };
     let context = DocumentContext::open(&to.look)?;
-    let document = build(&context.source()).map_err(failure)?;
-    let bytes = context.render(&document, format).map_err(failure)?;
+    let document = build(&context.document_source()).map_err(document_failure)?;
+    let bytes = context.render(&document, format).map_err(document_failure)?;
     if is_stdout {
         DocumentContext::write(&bytes, None)?;
         return Ok(Exit::Done);
@@ -320,7 +321,7 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
         Some(last) => Err(Failure::rejected(translate!("cli-document-is-not-closed-yet", last))
-            .help(text!("cli-document-fen-day-end-status-shows-business-date"))),
+            .with_help(text!("cli-document-fen-day-end-status-shows-business-date"))),
     }
 }
 
@@ -361,7 +362,7 @@ fn write_statements(
     // An error that concerns one account must not stop the statements of the others.
     let mut skip = |account: AccountId, error: DocumentError| {
         if matches!(error, DocumentError::Ledger(_) | DocumentError::Settings(_)) {
-            return Err(failure(error));
+            return Err(document_failure(error));
         }
         let (account, reason) = (print::format_id(account.get()), i18n::render(&error.message()));
         eprintln!("fen: {}", translate!("cli-document-no-statement-for-account", account, reason));
@@ -371,7 +372,7 @@ fn write_statements(
     loop {
         let (accounts, next) = context.books.find_accounts(search.clone(), Period::All, after)?;
         for Account { id, .. } in accounts {
-            let document = match context.source().statement(id, days) {
+            let document = match context.document_source().build_statement(id, days) {
                 Ok(document) => document,
                 Err(error) => {
                     skip(id, error)?;
@@ -393,7 +394,7 @@ fn write_statements(
             };
             DocumentContext::write(&bytes, Some(&path))?;
             written += 1;
-            if is_mailed && context.mail((&document, id), (format, &bytes), (&path, &outbox))? {
+            if is_mailed && context.email_document((&document, id), (format, &bytes), (&path, &outbox))? {
                 mailed += 1;
             }
         }
@@ -428,8 +429,8 @@ fn write_statements(
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.paper {
         DocumentCommand::Statement { account, days, to } => {
-            let days = days.days()?;
-            write_document(to, json, |source| source.statement(AccountId::new(*account), days))
+            let days = days.to_statement_days()?;
+            write_document(to, json, |source| source.build_statement(AccountId::new(*account), days))
         }
         DocumentCommand::Statements { month: (first, last), folder, csv, mail, look: options } => {
             let format = if *csv { DocumentFormat::Csv } else { DocumentFormat::Pdf };
@@ -441,10 +442,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )
         }
         DocumentCommand::Receipt { payment, to } => {
-            write_document(to, json, |source| source.receipt(TransferId::new(*payment)))
+            write_document(to, json, |source| source.build_receipt(TransferId::new(*payment)))
         }
-        DocumentCommand::Schedule { loan, to } => write_document(to, json, |source| source.schedule(*loan)),
-        DocumentCommand::Reminder { loan, to } => write_document(to, json, |source| source.reminder(*loan)),
+        DocumentCommand::Schedule { loan, to } => {
+            write_document(to, json, |source| source.build_schedule(*loan))
+        }
+        DocumentCommand::Reminder { loan, to } => {
+            write_document(to, json, |source| source.build_reminder(*loan))
+        }
         DocumentCommand::Rate { account, loan, from, to } => {
             write_document(to, json, |source| match (loan, account) {
                 (Some(loan), _) => source.loan_rate(*loan, *from),

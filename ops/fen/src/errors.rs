@@ -20,14 +20,14 @@ pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     let has = |name: &str| directory.join(name).exists();
     if !has(FORMAT_FILE) && NODE_ENTRIES.into_iter().any(has) {
         return not_a_ledger(directory, text!("cli-common-is-node-data-directory"))
-            .map_err(|failure| failure.help(text!("cli-common-connect-to-node-instead")));
+            .map_err(|failure| failure.with_help(text!("cli-common-connect-to-node-instead")));
     }
     Ledger::open(directory).map_err(|error| {
         let message = match unusable_directory(directory) {
             Some(reason) => translate!("cli-common-cannot-open-ledger", reason),
             None => ledger_message(&error),
         };
-        Failure::unreachable(i18n::with_reason(&directory.display().to_string(), &message))
+        Failure::unreachable(i18n::join_subject_and_reason(&directory.display().to_string(), &message))
     })
 }
 
@@ -79,7 +79,7 @@ fn require_ledger(directory: &Path) -> Result<(), Failure> {
         Ok(false) => not_a_ledger(directory, text!("cli-common-does-not-contain-ledger")),
         Ok(true) => Ok(()),
     };
-    found.map_err(|failure| failure.help(text!("cli-common-specify-ledger-data-directory")))
+    found.map_err(|failure| failure.with_help(text!("cli-common-specify-ledger-data-directory")))
 }
 
 /// Converts a CA error to a command failure.
@@ -95,7 +95,7 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
         LedgerError::Cursor(_) => {
-            Failure::rejected(ledger_message(error)).help(text!("cli-common-start-again-without-cursor"))
+            Failure::rejected(ledger_message(error)).with_help(text!("cli-common-start-again-without-cursor"))
         }
         LedgerError::Damaged(_) => Failure::rejected(ledger_message(error)),
         LedgerError::Open(_)
@@ -112,7 +112,7 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
 /// Returns the failure for a ledger that stopped while in use.
 pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
     Failure::unreachable(translate!("cli-common-ledger-has-stopped", error = ledger_message(error)))
-        .help(text!("cli-common-acknowledged-writes-are-safe"))
+        .with_help(text!("cli-common-acknowledged-writes-are-safe"))
 }
 
 /// Converts an error from a local or remote ledger.
@@ -124,7 +124,7 @@ impl From<ConnectionError> for Failure {
                 Self::rejected(i18n::rejected_request(rejected.code.name(), &rejected.message))
             }
             ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
-                .help(text!("cli-common-pass-cursor-that-previous-page-printed")),
+                .with_help(text!("cli-common-pass-cursor-that-previous-page-printed")),
             ConnectionError::Config(reason) => Self::usage(reason),
             ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
@@ -146,7 +146,7 @@ impl From<ImportError> for Failure {
             ImportErrorCause::Unreachable(message) => Self::unreachable(message),
             ImportErrorCause::Connection(error) => (*error).into(),
         };
-        error.help.into_iter().fold(failure, Self::help)
+        error.help.into_iter().fold(failure, Self::with_help)
     }
 }
 
@@ -169,7 +169,7 @@ impl From<CommandError> for Failure {
 
 #[cfg(test)]
 mod tests {
-    use crate::connect::failure;
+    use crate::connect::client_failure;
     use crate::exit::Exit;
     use fen_api::ClientError;
     use fen_ledger::LedgerError;
@@ -181,12 +181,12 @@ mod tests {
             assert_eq!(super::ledger_message(&error), error.to_string());
         }
         let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
-        assert!(failure(error.clone()).to_string().starts_with(&error.to_string()));
+        assert!(client_failure(error.clone()).to_string().starts_with(&error.to_string()));
     }
 
     #[test]
     fn full_disk_is_reported_whatever_the_message() {
-        let full = failure(ClientError::NoRoom(String::new()));
+        let full = client_failure(ClientError::NoRoom(String::new()));
         assert_eq!(full.exit(), Exit::Unreachable);
         assert_eq!(full.to_json()["error"]["code"], "disk_full");
         assert!(full.to_string().contains("free space on the disk"), "{full}");

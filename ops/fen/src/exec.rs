@@ -25,7 +25,7 @@ use fen_json::reply::error_reply;
 use fen_json::{FieldError, FieldPath, Json, parse, quote_large_numbers};
 use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
-use fen_workflows::credit::case::Field;
+use fen_workflows::credit::case::JsonField;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::{AsFd as _, BorrowedFd};
@@ -36,7 +36,7 @@ pub(crate) const IN_MEMORY_CLOCK_START: Timestamp = Timestamp::new(1_577_836_800
 
 /// Run JSON commands from standard input, one per line, and print one result per line.
 #[derive(Args, Debug)]
-#[command(after_help = help::text())]
+#[command(after_help = help::render_help_text())]
 pub(crate) struct Arguments {
     #[command(flatten)]
     place: ExecLedgerArguments,
@@ -87,7 +87,7 @@ pub(crate) struct ExecLedgerArguments {
 /// Runs the command on standard input and output.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let mut input = std::io::stdin().lock();
-    let mut output = ReplyWriter(fen_export::output(), arguments.numbers);
+    let mut output = ReplyWriter(fen_export::lock_stdout(), arguments.numbers);
     let input_mode =
         if is_regular_file(std::io::stdin().as_fd()) { InputMode::File } else { InputMode::Interactive };
     if is_utf16(&mut input)? {
@@ -142,7 +142,7 @@ fn execute_lines(
     } else {
         location.open()?
     };
-    let clock = if location.is_memory() { Clock::Simulated } else { Clock::Wall };
+    let clock = if location.is_memory() { ClockMode::Simulated } else { ClockMode::Wall };
     let mut decision_services = PolicyCache::default();
     let mut handle = |line: &str, request: LineRequest<'_>| match request {
         LineRequest::Decision(fields) => {
@@ -178,7 +178,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         | ConnectionError::Unavailable { .. }
         | ConnectionError::Unreachable(_)) => return Err(error.into()),
     };
-    Ok(Err(LineError { code, error: FieldPath::Root.error(reason) }))
+    Ok(Err(LineError { code, error: FieldPath::Root.field_error(reason) }))
 }
 
 impl ExecLedgerArguments {
@@ -199,7 +199,7 @@ impl ExecLedgerArguments {
 
 /// The clock that the ledger uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Clock {
+enum ClockMode {
     /// A simulated clock, advanced by events and `tick`.
     Simulated,
     /// The wall clock; `tick` is rejected.
@@ -223,14 +223,14 @@ impl From<FieldError> for LineError {
 
 impl LineError {
     /// Formats the response to the line with this number.
-    fn reply(&self, line: u64) -> String {
+    fn format_reply(&self, line: u64) -> String {
         error_reply(line, &self.error, self.code.name(), self.code.field())
     }
 }
 
 /// Replies to each line until the input ends.
 fn run_session(
-    (clock, input_mode): (Clock, InputMode),
+    (clock, input_mode): (ClockMode, InputMode),
     input: &mut impl BufRead,
     output: &mut impl Write,
     handle: &mut dyn FnMut(&str, LineRequest<'_>) -> LineResult,
@@ -244,7 +244,7 @@ fn run_session(
         let parsed = match next_line(input, &mut buffer, LINE_SIZE_MAX).map_err(stdin_failure)? {
             LineRead::End => break,
             LineRead::TooLong => {
-                Err(FieldPath::Root.error(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
+                Err(FieldPath::Root.field_error(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
             }
             LineRead::Read if input_mode == InputMode::File && buffer.trim_ascii().is_empty() => {
                 empty.push(number);
@@ -254,7 +254,7 @@ fn run_session(
         };
         for number in empty.drain(..) {
             exit = Exit::Rejected;
-            let reply = LineError::from(empty_line_error()).reply(number) + "\n";
+            let reply = LineError::from(empty_line_error()).format_reply(number) + "\n";
             output.write_all(reply.as_bytes()).map_err(stdout_failure)?;
         }
         let result = match parsed {
@@ -263,7 +263,7 @@ fn run_session(
         };
         let mut reply = result.unwrap_or_else(|line_error| {
             exit = Exit::Rejected;
-            line_error.reply(number)
+            line_error.format_reply(number)
         });
         reply.push('\n');
         output.write_all(reply.as_bytes()).and_then(|()| output.flush()).map_err(stdout_failure)?;
@@ -272,7 +272,7 @@ fn run_session(
 }
 
 fn empty_line_error() -> FieldError {
-    FieldPath::Root.error("the line is empty; a command is {\"op\": NAME, ...}")
+    FieldPath::Root.field_error("the line is empty; a command is {\"op\": NAME, ...}")
 }
 
 /// The request on one line.
@@ -280,13 +280,13 @@ enum LineRequest<'l> {
     /// A ledger command.
     Command(ExecCommand),
     /// A credit decision with these fields.
-    Decision(Vec<Field<'l>>),
+    Decision(Vec<JsonField<'l>>),
 }
 
 /// Parses a line and returns its text and request.
-fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), FieldError> {
+fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), FieldError> {
     let text = std::str::from_utf8(line).map_err(|error| {
-        FieldPath::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
+        FieldPath::Root.field_error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
     })?;
     if text.trim().is_empty() {
         return Err(empty_line_error());
@@ -294,17 +294,17 @@ fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), Fiel
     let json = parse(text).map_err(|malformed| {
         let is_truncated = malformed.column > text.trim_end().len();
         let hint = if is_truncated { "; a command must be on a single line" } else { "" };
-        FieldPath::Root.error(format!("{malformed}{hint}"))
+        FieldPath::Root.field_error(format!("{malformed}{hint}"))
     })?;
     let is_decision = matches!(&json, Json::Object(fields) if line::is_decision(fields));
     if is_decision && let Json::Object(fields) = json {
         return Ok((text, LineRequest::Decision(fields)));
     }
     let command = parse_command(&json)?;
-    if clock == Clock::Wall && matches!(command, ExecCommand::Tick(_)) {
+    if clock == ClockMode::Wall && matches!(command, ExecCommand::Tick(_)) {
         return Err(FieldPath::Root
             .field("op")
-            .error("tick moves the clock of an in-memory ledger only; omit --data and --endpoint"));
+            .field_error("tick moves the clock of an in-memory ledger only; omit --data and --endpoint"));
     }
     Ok((text, LineRequest::Command(command)))
 }

@@ -81,7 +81,7 @@ impl Failure {
 
     /// Adds a remedy.
     #[must_use]
-    pub(crate) fn help(self, help: impl Into<String>) -> Self {
+    pub(crate) fn with_help(self, help: impl Into<String>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 
@@ -144,7 +144,7 @@ impl fmt::Display for Failure {
 /// Prints to standard output. If the reader has closed it, the command exits silently.
 pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
     use std::io::Write as _;
-    let mut out = fen_export::output();
+    let mut out = fen_export::lock_stdout();
     out.write_all(text.as_bytes())
         .and_then(|()| out.flush())
         .map_err(|error| Failure::unreachable(translate!("cli-common-cannot-write-standard-output", error)))

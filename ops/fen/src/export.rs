@@ -68,12 +68,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             true,
         ) => {
             let message = "--spreadsheet is for transfers and accounts";
-            return Err(
-                Failure::usage(message).help("`fen portfolio` and `fen loan` show loans in a readable form")
-            );
+            return Err(Failure::usage(message)
+                .with_help("`fen portfolio` and `fen loan` show loans in a readable form"));
         }
     };
-    let written = write(&arguments.selection, arguments.out.as_deref()).map_err(|error| failure(&error))?;
+    let written =
+        write(&arguments.selection, arguments.out.as_deref()).map_err(|error| export_failure(&error))?;
     if let Some(path) = &arguments.out {
         let records = plural(written.records, "row", "rows");
         let message = format!("{}: {} {records}\n", path.display(), count(written.records));
@@ -83,7 +83,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if written.corrupt == 0 { Exit::Done } else { Exit::Rejected })
 }
 
-fn failure(error: &ExportError) -> Failure {
+fn export_failure(error: &ExportError) -> Failure {
     match error {
         ExportError::Usage(message) => Failure::usage(message),
         ExportError::Unreachable(message) => Failure::unreachable(message),

@@ -4,7 +4,7 @@
 //! processed, and so receives every change at least once. Tested in `ops/fen/tests/feed.rs`.
 
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::errors::{ledger_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
@@ -146,11 +146,11 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         follow: arguments.follow,
         limit: 0,
     };
-    let mut feed = reach.client()?.feed(request);
+    let mut feed = reach.create_client()?.feed(request);
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     let mut exit = Exit::Done;
     while remaining > 0 {
-        let Some(page) = feed.page().await.map_err(failure)? else { break };
+        let Some(page) = feed.page().await.map_err(client_failure)? else { break };
         let mut out = String::new();
         let changes = page.changes.iter().take(usize::try_from(remaining).unwrap_or(usize::MAX));
         for message in changes {

@@ -17,7 +17,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::i18n;
 use clap::{Args, Subcommand};
-use fen_accounting::rates::Rates;
+use fen_accounting::rates::ExchangeRates;
 use fen_accounting::{AccountKind, AccountingError, Chart, DebitsAndCredits, PostingSide};
 use fen_ledger::Total;
 use std::path::{Path, PathBuf};
@@ -71,10 +71,10 @@ impl ChartArguments {
     }
 
     /// Returns the chart and ledger arguments, for commands printed for copy and paste.
-    fn arguments(&self) -> String {
+    fn to_command_line(&self) -> String {
         let chart = crate::print::shell_quote(&self.chart.display().to_string());
         let chart = if chart == "chart.toml" { String::new() } else { format!(" --chart {chart}") };
-        chart + &self.books.arguments()
+        chart + &self.books.to_shell_arguments()
     }
 }
 
@@ -84,7 +84,7 @@ fn read_chart(path: &Path) -> Result<Chart, Failure> {
     let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
     let read_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{name}: {error}"))
-            .help(text!("cli-gl-specify-chart-of-accounts-with-chart-file"))
+            .with_help(text!("cli-gl-specify-chart-of-accounts-with-chart-file"))
     };
     let chart = if is_csv {
         Chart::parse_csv(&name.to_string(), &std::fs::read(path).map_err(read_failure)?)
@@ -97,8 +97,8 @@ fn read_chart(path: &Path) -> Result<Chart, Failure> {
     })
 }
 
-fn read_rates(chart: &Chart, path: &Path) -> Result<Rates, Failure> {
-    Rates::read(chart.currency, path)
+fn read_rates(chart: &Chart, path: &Path) -> Result<ExchangeRates, Failure> {
+    ExchangeRates::read(chart.currency, path)
         .map_err(|reason| Failure::rejected(format!("{}: {reason}", path.display())))
 }
 
@@ -107,17 +107,17 @@ impl From<AccountingError> for Failure {
         match error {
             AccountingError::Books(error) => error.into(),
             AccountingError::Rejected { message, help } => {
-                Self::rejected(i18n::render(&message)).help(i18n::render(&help))
+                Self::rejected(i18n::render(&message)).with_help(i18n::render(&help))
             }
             AccountingError::Corrupt(_) => {
-                Self::rejected(error.to_string()).help(error.help().unwrap_or_default())
+                Self::rejected(error.to_string()).with_help(error.help().unwrap_or_default())
             }
         }
     }
 }
 
 /// Formats an amount of any size with its currency's decimals.
-fn money(ledger: u32, total: Total) -> String {
+fn format_total(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| crate::print::unsigned_money(ledger, minor))
 }
 
@@ -128,7 +128,7 @@ fn plain_money(ledger: u32, total: Total) -> String {
 
 /// Returns a balance signed by its account kind's normal side: a balance on the opposite side is negative.
 fn normal_side_balance(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
-    let (side, amount) = sum.net();
+    let (side, amount) = sum.net_balance();
     let is_normal_side = (side == PostingSide::Debit) == kind.is_debit() || amount == Total::default();
     (if is_normal_side { "" } else { "-" }, amount)
 }
@@ -139,15 +139,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         GeneralLedgerCommand::Chart(arguments) => chart::run(arguments, json),
         GeneralLedgerCommand::Day(arguments) => day::run(arguments, json),
         GeneralLedgerCommand::BalanceSheet(arguments) => statements::balance_sheet(arguments, json),
-        GeneralLedgerCommand::Income(arguments) => statements::income(arguments, json),
+        GeneralLedgerCommand::Income(arguments) => statements::show_income_statement(arguments, json),
         GeneralLedgerCommand::Close(arguments) => close::run(arguments, json),
-        GeneralLedgerCommand::Adjust(arguments) => adjust::adjust(arguments, json),
-        GeneralLedgerCommand::Post(arguments) => voucher::post(arguments, json),
-        GeneralLedgerCommand::Vouchers(arguments) => voucher::list(arguments, json),
-        GeneralLedgerCommand::Reopen(arguments) => period::reopen(arguments, json),
-        GeneralLedgerCommand::Positions(arguments) => exchange::positions(arguments, json),
-        GeneralLedgerCommand::Revalue(arguments) => exchange::revalue(arguments, json),
-        GeneralLedgerCommand::Exchange(arguments) => exchange::exchange(arguments, json),
+        GeneralLedgerCommand::Adjust(arguments) => adjust::post_adjustment(arguments, json),
+        GeneralLedgerCommand::Post(arguments) => voucher::post_voucher(arguments, json),
+        GeneralLedgerCommand::Vouchers(arguments) => voucher::list_vouchers(arguments, json),
+        GeneralLedgerCommand::Reopen(arguments) => period::reopen_period(arguments, json),
+        GeneralLedgerCommand::Positions(arguments) => exchange::show_currency_positions(arguments, json),
+        GeneralLedgerCommand::Revalue(arguments) => exchange::revalue_positions(arguments, json),
+        GeneralLedgerCommand::Exchange(arguments) => exchange::run_currency_exchange(arguments, json),
         GeneralLedgerCommand::Reconcile(arguments) => reconcile::run(arguments, json),
     }
 }

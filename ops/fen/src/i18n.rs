@@ -21,7 +21,7 @@ static SELECTED: LazyLock<Language> =
 static IN_ENGLISH: AtomicBool = AtomicBool::new(false);
 
 /// Returns the language of the current output.
-pub(crate) fn language() -> Language {
+pub(crate) fn output_language() -> Language {
     if IN_ENGLISH.load(Ordering::Relaxed) { Language::English } else { *SELECTED }
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn in_english<T>(work: impl FnOnce() -> T) -> T {
 
 /// Renders an error or a remedy from a lower layer.
 pub(crate) fn render(message: &LocalizableMessage) -> String {
-    message.render(language(), translate_status)
+    message.render(output_language(), translate_status)
 }
 
 /// Translates an argument that is a rejection status, spelled with spaces. Other text is returned unchanged.
@@ -46,29 +46,29 @@ fn translate_status(argument: &str) -> String {
 
 /// Returns a detailed error that exists only in English, or else a summary in the user's language.
 pub(crate) fn english_or(detail: String, summary: &str) -> String {
-    if language() == Language::English { detail } else { summary.to_owned() }
+    if output_language() == Language::English { detail } else { summary.to_owned() }
 }
 
 /// Renders the error of a payment file or of one of its items, like their `Display` does in English.
 pub(crate) fn payment_error(location: &str, message: &LocalizableMessage, reason: Reason) -> String {
     let message = render(message);
-    let message = if location.is_empty() { message } else { with_reason(location, &message) };
+    let message = if location.is_empty() { message } else { join_subject_and_reason(location, &message) };
     format!("{message} ({})", reason.code())
 }
 
 /// Renders a rejected request. Nodes write English, so the translation of the code precedes the message.
 pub(crate) fn rejected_request(code: &str, message: &str) -> String {
-    let summary = language().by_code("error-code", code);
-    summary.map_or_else(|| message.to_owned(), |summary| with_reason(summary, message))
+    let summary = output_language().message_for_code("error-code", code);
+    summary.map_or_else(|| message.to_owned(), |summary| join_subject_and_reason(summary, message))
 }
 
 /// Joins a subject and a message with the language's colon.
-pub(crate) fn with_reason(subject: &str, message: &str) -> String {
+pub(crate) fn join_subject_and_reason(subject: &str, message: &str) -> String {
     subject.to_owned() + &translate!("cli-usage-reason-suffix", message)
 }
 
 fn find_name(name: &str) -> Option<&'static str> {
-    language().by_code("cli-name", &name.replace('_', " "))
+    output_language().message_for_code("cli-name", &name.replace('_', " "))
 }
 
 /// Translates the ledger's name for a state, a role or a kind of posting. An unknown name is returned unchanged.
@@ -83,24 +83,26 @@ pub(crate) fn display_name(name: &str) -> String {
 
 /// Translates the state of a customer, which some languages word differently from that of a loan.
 pub(crate) fn customer_state(state: &str) -> &str {
-    language().by_code("customer-state", state).unwrap_or(state)
+    output_language().message_for_code("customer-state", state).unwrap_or(state)
 }
 
 /// Returns the translated message for a rejection status, or `None` if the status name must be used.
 pub(crate) fn rejection_message(status: &str) -> Option<&'static str> {
-    let language = Some(language()).filter(|language| *language != Language::English)?;
-    let message = language.by_code("cli-status", status).or_else(|| language.by_code("status", status))?;
+    let language = Some(output_language()).filter(|language| *language != Language::English)?;
+    let message = language
+        .message_for_code("cli-status", status)
+        .or_else(|| language.message_for_code("status", status))?;
     Some(message.trim_end_matches(['.', '。']))
 }
 
 /// Returns the remedy for a rejection status, if there is one.
-pub(crate) fn remedy(status: &str) -> Option<&'static str> {
-    language().by_code("cli-remedy", status)
+pub(crate) fn remedy_for_status(status: &str) -> Option<&'static str> {
+    output_language().message_for_code("cli-remedy", status)
 }
 
 /// Returns the remedy for invalid terms of a `product`, `loan` or `deposit`. The status defines the English text.
 pub(crate) fn terms_remedy(subject: &str, status: &str, english: &'static str) -> &'static str {
-    language().by_code("terms-remedy", &format!("{subject}-{status}")).unwrap_or(english)
+    output_language().message_for_code("terms-remedy", &format!("{subject}-{status}")).unwrap_or(english)
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use summary::{Summary, print_loans, print_replay};
+use summary::{MappedImportSummary, print_loans, print_replay};
 use tempfile::TempDir;
 
 /// The maximum number of rows that a dry run holds in memory, about 40 MB.
@@ -103,7 +103,7 @@ fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bo
         let kind = detect_export_kind(path)?.ok_or_else(|| {
             let path = path.display();
             Failure::usage(format!("{path}: --map is required to define what the columns mean"))
-                .help(format!("`fen import --guess {path}` proposes a mapping"))
+                .with_help(format!("`fen import --guess {path}` proposes a mapping"))
         })?;
         files.push((kind, path.clone()));
     }
@@ -116,9 +116,9 @@ fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bo
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let copies = copy_pipes(&arguments.files)?;
-    let Some((temp_directory, files)) = copies else { return run_on(arguments, None, json) };
+    let Some((temp_directory, files)) = copies else { return import_files(arguments, None, json) };
     let original_name = arguments.files.first().map(PathBuf::as_path);
-    let result = run_on(&Arguments { files, ..arguments.clone() }, original_name, json);
+    let result = import_files(&Arguments { files, ..arguments.clone() }, original_name, json);
     drop(temp_directory);
     result
 }
@@ -150,7 +150,7 @@ fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Fail
     Ok(Some((temp_directory, paths)))
 }
 
-fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
+fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     let started_at = Instant::now();
     let Some(map) = &arguments.map else { return without_mapping(arguments, original_name, json) };
     let text = read_mapping(map)?;
@@ -170,12 +170,12 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
     let cluster_address = cluster_args(&arguments.books);
     // The ledger must be closed before its directory is removed.
     let (_dry_run_directory, ledger) = {
-        let (ledger, temp_directory) = arguments.open_ledger_for_rows(checked.rows())?;
+        let (ledger, temp_directory) = arguments.open_ledger_for_rows(checked.row_count())?;
         (temp_directory, ledger)
     };
     let location = arguments.books.data.as_ref().map(|directory| directory.display().to_string());
-    let location =
-        location.or_else(|| Some(cluster_address.addresses()).filter(|addresses| !addresses.is_empty()));
+    let location = location
+        .or_else(|| Some(cluster_address.format_addresses()).filter(|addresses| !addresses.is_empty()));
     let files: Vec<String> = arguments.files.iter().map(|path| path.display().to_string()).collect();
     let options = PostingOptions {
         data_directory: arguments.books.data.as_deref(),
@@ -183,13 +183,13 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
         batch_size: arguments.batch,
     };
     let outcome = checked.post(&ledger, options, &progress)?;
-    let summary = Summary {
+    let summary = MappedImportSummary {
         file: &files.join(", "),
         location: location.as_deref(),
         outcome: &outcome,
         seconds: started_at.elapsed().as_secs_f64(),
     };
-    let text = if json { summary.json()? + "\n" } else { summary.to_text() };
+    let text = if json { summary.to_json()? + "\n" } else { summary.to_text() };
     crate::exit::print_stdout(&text)?;
     let is_complete = outcome.posted.rejected == 0 && outcome.posted.duplicates == 0;
     Ok(if is_complete { Exit::Done } else { Exit::Rejected })

@@ -42,7 +42,7 @@ pub(crate) fn run() -> Result<Exit, Failure> {
         Failure::unreachable(
             "fen-interbank is a separate program, which was found neither next to fen nor on the PATH",
         )
-        .help("build it with `cargo build --release -p fen-interbank`, and install it next to fen")
+        .with_help("build it with `cargo build --release -p fen-interbank`, and install it next to fen")
     } else {
         Failure::unreachable(format!("{}: {error}", program.display()))
     })

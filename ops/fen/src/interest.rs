@@ -56,11 +56,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
         Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
-            .help(text!("cli-interest-fen-interest-help-shows-terms"))
+            .with_help(text!("cli-interest-fen-interest-help-shows-terms"))
     })?;
     let (deposit, currency) = deposits::parse_deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let earned = interest(&deposit).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
+        Failure::rejected(format!("{}: {status}", status.field())).with_help(i18n::terms_remedy(
             "deposit",
             status.name(),
             status.help(),
@@ -75,10 +75,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
                 "cli-interest-from-to-last-table",
                 from = detail.from,
                 last,
-                table = interest_breakdown::table(detail, currency)
+                table = interest_breakdown::render_breakdown_table(detail, currency)
             )
         });
-        print_stdout(&(table(&earned, currency) + &detail_tables.collect::<String>()))?;
+        print_stdout(&(render_interest_table(&earned, currency) + &detail_tables.collect::<String>()))?;
         return Ok(Exit::Done);
     }
     let detail: Vec<Value> =
@@ -89,7 +89,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 
 fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBreakdown>, Failure> {
     let details = fen_deposits::breakdown(deposit, each_day).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
+        Failure::rejected(format!("{}: {status}", status.field())).with_help(i18n::terms_remedy(
             "deposit",
             status.name(),
             status.help(),
@@ -101,11 +101,11 @@ fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBr
 fn invalid_terms(invalid: &FieldError) -> Failure {
     let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
     Failure::rejected(format!("{location}: {}", invalid.reason))
-        .help(text!("cli-interest-fen-interest-help-names-every-field"))
+        .with_help(text!("cli-interest-fen-interest-help-names-every-field"))
 }
 
 /// Formats a signed amount of minor units in major units.
-fn money(amount: i128, currency: Currency) -> String {
+fn format_signed_money(amount: i128, currency: Currency) -> String {
     let sign = if amount < 0 { "-" } else { "" };
     format!("{sign}{}", Money::new(amount.unsigned_abs()).display(currency.decimals()))
 }
@@ -120,7 +120,7 @@ fn json_line(earned: &Interest, currency: Currency, details: Option<Vec<Value>>)
 fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std::fmt::Result {
     for (index, line) in earned.postings.iter().enumerate() {
         let comma = if index > 0 { "," } else { "" };
-        let amount = money(line.amount, currency);
+        let amount = format_signed_money(line.amount, currency);
         write!(out, "{comma}{{\"on\":\"{}\",\"what\":\"{}\",\"amount\":\"{amount}\"}}", line.on, line.what)?;
     }
     let annual_yield =
@@ -128,12 +128,12 @@ fn write_result(out: &mut String, earned: &Interest, currency: Currency) -> std:
     write!(
         out,
         "],\"total_interest\":\"{}\",\"balance\":\"{}\",\"annual_yield\":{annual_yield}",
-        money(earned.total_interest, currency),
-        money(earned.balance, currency)
+        format_signed_money(earned.total_interest, currency),
+        format_signed_money(earned.balance, currency)
     )
 }
 
-fn table(earned: &Interest, currency: Currency) -> String {
+fn render_interest_table(earned: &Interest, currency: Currency) -> String {
     let columns = [
         Column::Text(text!("cli-common-on")),
         Column::Text(text!("cli-common-what")),
@@ -153,5 +153,5 @@ fn table(earned: &Interest, currency: Currency) -> String {
         yield_rate,
         balance = print::money(currency.number(), earned.balance)
     );
-    print::table(&columns, rows) + &sums
+    print::render_table(&columns, rows) + &sums
 }

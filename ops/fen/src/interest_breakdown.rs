@@ -43,7 +43,7 @@ impl InterestArguments {
         let name = print::format_id(self.account);
         let report =
             interest::explain_deposit_interest(connection.as_ref(), AccountId::new(self.account), self.daily);
-        let report = report.map_err(failure)?;
+        let report = report.map_err(interest_failure)?;
         let postings = self.selected_postings(&report);
         if json {
             let postings: Vec<Value> = postings
@@ -75,7 +75,7 @@ impl InterestArguments {
                 "\n",
                 &describe_posting(posting, &report),
                 "\n\n",
-                &table(&posting.calculation, report.currency),
+                &render_breakdown_table(&posting.calculation, report.currency),
             ] {
                 out.push_str(part);
             }
@@ -143,13 +143,13 @@ fn format_precise(millionths: i128, currency: Currency) -> String {
 }
 
 /// Returns a line's balance, rounded to the minor unit.
-fn balance(line: &BreakdownLine) -> i128 {
+fn rounded_balance(line: &BreakdownLine) -> i128 {
     let half = if line.amount < 0 { -MILLION / 2 } else { MILLION / 2 };
     (line.amount + half) / MILLION
 }
 
 /// Formats a posting's lines as a table.
-pub(crate) fn table(calculation: &InterestBreakdown, currency: Currency) -> String {
+pub(crate) fn render_breakdown_table(calculation: &InterestBreakdown, currency: Currency) -> String {
     let columns = [
         Column::Text(text!("cli-interest-breakdown-first-day")),
         Column::Text(text!("cli-interest-breakdown-last-day")),
@@ -163,19 +163,19 @@ pub(crate) fn table(calculation: &InterestBreakdown, currency: Currency) -> Stri
             line.from.to_string(),
             line.to.plus_days(-1).unwrap_or(line.to).to_string(),
             line.days.to_string(),
-            print::money(currency.number(), balance(line)),
+            print::money(currency.number(), rounded_balance(line)),
             line.annual_rate.to_string(),
             format_precise(line.interest, currency),
         ]
     });
-    print::table(&columns, rows)
+    print::render_table(&columns, rows)
 }
 
 /// Converts a posting to JSON, with amounts in major units.
 pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Value {
     let lines = calculation.lines.iter().map(|line| {
         json!({"from": line.from.to_string(), "to": line.to.to_string(), "days": line.days,
-            "balance": format_major(balance(line), currency), "annual_rate": line.annual_rate.to_string(),
+            "balance": format_major(rounded_balance(line), currency), "annual_rate": line.annual_rate.to_string(),
             "interest": format_precise(line.interest, currency)})
     });
     json!({"from": calculation.from.to_string(), "to": calculation.to.to_string(), "on": calculation.on.to_string(),
@@ -184,11 +184,11 @@ pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Va
 }
 
 /// Converts an error in reporting a deposit's interest to a command failure.
-pub(crate) fn failure(error: InterestError) -> Failure {
+pub(crate) fn interest_failure(error: InterestError) -> Failure {
     match error {
         InterestError::Books(error) => Failure::from(error),
         error @ InterestError::NotADeposit => Failure::rejected(error.to_string())
-            .help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")),
+            .with_help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")),
         error @ InterestError::Terms(_) => Failure::rejected(error.to_string()),
     }
 }

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
     use std::io::BufReader;
 
-    fn lines(text: &[u8], size_max: usize, capacity: usize) -> Vec<(LineRead, Vec<u8>)> {
+    fn read_all_lines(text: &[u8], size_max: usize, capacity: usize) -> Vec<(LineRead, Vec<u8>)> {
         let mut input = BufReader::with_capacity(capacity, text);
         let mut buffer = Vec::new();
         let mut all = Vec::new();
@@ -73,7 +73,7 @@ mod tests {
     fn overlong_line_does_not_affect_other_lines() {
         for capacity in [1, 2, 3, 64] {
             assert_eq!(
-                lines(b"ab\n\nabcde\nabcd\nx", 4, capacity),
+                read_all_lines(b"ab\n\nabcde\nabcd\nx", 4, capacity),
                 [
                     (LineRead::Read, b"ab".to_vec()),
                     (LineRead::Read, Vec::new()),
@@ -84,6 +84,6 @@ mod tests {
                 "{capacity}"
             );
         }
-        assert!(lines(b"", 4, 8).is_empty());
+        assert!(read_all_lines(b"", 4, 8).is_empty());
     }
 }

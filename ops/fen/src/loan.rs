@@ -11,7 +11,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
-use crate::microfinance::takings::{describe, describe_all};
+use crate::microfinance::takings::{format_takings_loan, format_takings_loans};
 use crate::order::to_json_line;
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -72,28 +72,28 @@ enum LoanSubcommand {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         Some(LoanSubcommand::List { account, books: ledger_args }) => {
-            return list(*account, ledger_args.open()?.as_ref(), json);
+            return list_account_loans(*account, ledger_args.open()?.as_ref(), json);
         }
-        Some(LoanSubcommand::Disburse(disburse)) => return operations::disburse(disburse, json),
-        Some(LoanSubcommand::Repay(repay)) => return operations::repay(repay, json),
-        Some(LoanSubcommand::Refund(refund)) => return operations::refund(refund, json),
+        Some(LoanSubcommand::Disburse(disburse)) => return operations::disburse_loan(disburse, json),
+        Some(LoanSubcommand::Repay(repay)) => return operations::repay_loan(repay, json),
+        Some(LoanSubcommand::Refund(refund)) => return operations::refund_loan_overpayment(refund, json),
         Some(LoanSubcommand::WriteOff(write_off)) => return operations::write_off(write_off, json),
-        Some(LoanSubcommand::Recover(recover)) => return operations::recover(recover, json),
-        Some(LoanSubcommand::Prepay(prepay)) => return change::prepay(prepay, json),
-        Some(LoanSubcommand::Charge(charge)) => return change::charge(charge, json),
-        Some(LoanSubcommand::Waive(waive)) => return change::waive(waive, json),
-        Some(LoanSubcommand::Reschedule(reschedule)) => return change::reschedule(reschedule, json),
-        Some(LoanSubcommand::Sell(sell)) => return change::sell(sell, json),
-        Some(LoanSubcommand::Settle(settle)) => return change::settle(settle, json),
-        Some(LoanSubcommand::Quote(quote)) => return pricing::quote(quote, json),
-        Some(LoanSubcommand::Reprice(reprice)) => return pricing::reprice(reprice, json),
+        Some(LoanSubcommand::Recover(recover)) => return operations::record_loan_recovery(recover, json),
+        Some(LoanSubcommand::Prepay(prepay)) => return change::prepay_loan(prepay, json),
+        Some(LoanSubcommand::Charge(charge)) => return change::charge_loan(charge, json),
+        Some(LoanSubcommand::Waive(waive)) => return change::run_loan_waiver(waive, json),
+        Some(LoanSubcommand::Reschedule(reschedule)) => return change::reschedule_loan(reschedule, json),
+        Some(LoanSubcommand::Sell(sell)) => return change::sell_loan(sell, json),
+        Some(LoanSubcommand::Settle(settle)) => return change::settle_loan(settle, json),
+        Some(LoanSubcommand::Quote(quote)) => return pricing::show_payoff_quote(quote, json),
+        Some(LoanSubcommand::Reprice(reprice)) => return pricing::reprice_product(reprice, json),
         None => {}
     }
     let loan = arguments.loan.unwrap_or_default();
     let connection = arguments.books.open()?;
     let Some(loan) = connection.loan(loan)? else {
         let found = takings::find_takings_loan(connection.as_ref(), loan)?.ok_or_else(|| not_found(loan))?;
-        print_stdout(&if json { to_json_line(&found)? } else { describe(&found) })?;
+        print_stdout(&if json { to_json_line(&found)? } else { format_takings_loan(&found) })?;
         return Ok(Exit::Done);
     };
     if json {
@@ -106,7 +106,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let ledger = crate::order::require_account(connection, account)?.ledger.get();
     let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
     if json {
@@ -114,7 +114,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         return Ok(Exit::Done);
     }
     let from_takings =
-        describe_all(&takings::takings_loans_of_accounts(connection, &[AccountId::new(account)])?);
+        format_takings_loans(&takings::takings_loans_of_accounts(connection, &[AccountId::new(account)])?);
     if loans.is_empty() {
         let none = translate_line!("cli-loan-account-has-no-loans", account = print::format_id(account));
         print_stdout(if from_takings.is_empty() { &none } else { &from_takings })?;
@@ -144,7 +144,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         Column::Number(text!("cli-common-amount")),
     ];
     let separator = if from_takings.is_empty() { "" } else { "\n" };
-    print_stdout(&(print::table(&columns, rows) + separator + &from_takings))?;
+    print_stdout(&(print::render_table(&columns, rows) + separator + &from_takings))?;
     Ok(Exit::Done)
 }
 
@@ -154,12 +154,12 @@ fn missing_loan_error(connection: &dyn Connection, loan: u128) -> Failure {
         return not_found(loan);
     }
     Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::format_id(loan)))
-        .help(text!("cli-microfinance-use-fen-takings"))
+        .with_help(text!("cli-microfinance-use-fen-takings"))
 }
 
 fn not_found(loan: u128) -> Failure {
     Failure::rejected(translate!("cli-common-loan-does-not-exist", loan = print::format_id(loan)))
-        .help(text!("cli-loan-fen-customer-lists-loans-of-customer"))
+        .with_help(text!("cli-loan-fen-customer-lists-loans-of-customer"))
 }
 
 fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
@@ -180,13 +180,14 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
         price
     );
     let columns = [Column::Text(""), Column::Number("")];
-    let sums = amounts(loan).into_iter().map(|(name, amount)| vec![name.to_owned(), money(amount)]);
-    head + &state + &print::table(&columns, sums) + "\n" + &format_instalments(loan, money)
+    let sums =
+        labelled_loan_amounts(loan).into_iter().map(|(name, amount)| vec![name.to_owned(), money(amount)]);
+    head + &state + &print::render_table(&columns, sums) + "\n" + &format_instalments(loan, money)
 }
 
 /// Returns the loan's labelled amounts. Those owed today, less any overpayment and interest paid in
 /// advance, add up to the settlement amount.
-fn amounts(loan: &LoanResponse) -> Vec<(&'static str, MinorUnits)> {
+fn labelled_loan_amounts(loan: &LoanResponse) -> Vec<(&'static str, MinorUnits)> {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let line = loan.line.map(|line| (text!("cli-loan-line"), line));
     let mut amounts: Vec<(&str, MinorUnits)> = line.into_iter().collect();
@@ -303,7 +304,7 @@ fn format_instalments(loan: &LoanResponse, money: impl Fn(MinorUnits) -> String)
         let head = [row.n.to_string(), i18n::display_name(&row.kind), row.due_on.clone()];
         head.into_iter().chain(sums.iter().map(|(_, sum)| money(sum(row)))).collect()
     });
-    print::table(&columns, rows)
+    print::render_table(&columns, rows)
 }
 
 /// Extracts one amount from an instalment.

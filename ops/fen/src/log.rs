@@ -14,7 +14,7 @@ use tracing_subscriber::{Layer, Registry};
 
 /// The log level.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum Level {
+pub(crate) enum LogLevel {
     Error,
     Warn,
     Info,
@@ -22,8 +22,8 @@ pub(crate) enum Level {
     Trace,
 }
 
-impl Level {
-    fn filter(self) -> LevelFilter {
+impl LogLevel {
+    fn to_level_filter(self) -> LevelFilter {
         match self {
             Self::Error => LevelFilter::ERROR,
             Self::Warn => LevelFilter::WARN,
@@ -60,8 +60,13 @@ pub(crate) fn mark_stopping() {
 
 /// Initialises logging: Fen's messages from the given level and only errors from the Raft library. Also
 /// exports a node's traces if an address is given.
-pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) -> Result<TraceGuard, Failure> {
-    let raft_level = if matches!(level, Level::Trace) { LevelFilter::TRACE } else { LevelFilter::ERROR };
+pub(crate) fn init(
+    level: LogLevel,
+    json: bool,
+    traces: Option<&str>,
+    node: u64,
+) -> Result<TraceGuard, Failure> {
+    let raft_level = if matches!(level, LogLevel::Trace) { LevelFilter::TRACE } else { LevelFilter::ERROR };
     // The level hint limits nothing, but without one the filter would be called for events of every level,
     // even disabled ones.
     let unless_stopping = dynamic_filter_fn(|metadata, _spans| {
@@ -69,7 +74,7 @@ pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) ->
     })
     .with_max_level_hint(LevelFilter::TRACE);
     let filter = Targets::new()
-        .with_default(level.filter())
+        .with_default(level.to_level_filter())
         .with_target("openraft", raft_level)
         .with_target(fen_cluster::traces::TRACING_TARGET, LevelFilter::OFF)
         .and(unless_stopping);
@@ -98,7 +103,10 @@ mod sent {
     use super::{SpanLayer, TraceGuard};
     use crate::exit::Failure;
 
-    pub(super) fn layer_for(address: Option<&str>, _node: u64) -> Result<(SpanLayer, TraceGuard), Failure> {
+    pub(super) fn trace_export_layer(
+        address: Option<&str>,
+        _node: u64,
+    ) -> Result<(SpanLayer, TraceGuard), Failure> {
         if address.is_none() {
             return Ok((None, TraceGuard {}));
         }
@@ -155,7 +163,7 @@ mod sent {
         async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
             let result = self.exporter.export(batch).await;
             if let Err(error) = &result
-                && let Some(times) = self.repeats.0.count(String::new())
+                && let Some(times) = self.repeats.0.record_occurrence(String::new())
             {
                 tracing::warn!(fault = %error, times, "dropping traces: export to the collector failed");
             }
@@ -178,7 +186,7 @@ mod sent {
             return Err(Failure::usage(format!(
                 "--traces {address}: not an address like http://127.0.0.1:4317"
             ))
-            .help("specify a collector on this machine, which can forward the traces over TLS"));
+            .with_help("specify a collector on this machine, which can forward the traces over TLS"));
         }
         let exporter =
             opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(address).build();

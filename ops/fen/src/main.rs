@@ -24,14 +24,14 @@ macro_rules! eprintln {
 /// Returns a message without arguments in the user's language; see [`i18n`].
 macro_rules! text {
     ($id:literal) => {
-        $crate::i18n::language().text($id)
+        $crate::i18n::output_language().text($id)
     };
 }
 
 /// Formats a message with named arguments in the user's language: `name = value`, or `name` for a variable.
 macro_rules! translate {
     ($id:literal $(, $($arguments:tt)*)?) => {
-        $crate::i18n::language().format($id, fen_messages::arguments!($($($arguments)*)?))
+        $crate::i18n::output_language().format($id, fen_messages::arguments!($($($arguments)*)?))
     };
 }
 
@@ -306,14 +306,14 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
     match &fen.command {
         Command::Access(arguments) => access::run(arguments, fen.json),
         Command::Account(arguments) => account::run(arguments, fen.json),
-        Command::Approve(arguments) => access::proposals::approve(arguments, fen.json),
+        Command::Approve(arguments) => access::proposals::run_approve(arguments, fen.json),
         Command::Archive(arguments) => archive::run(arguments, fen.json),
         Command::Audit(arguments) => access::audit::run(arguments, fen.json),
         Command::Batch(arguments) => batch::run(arguments, fen.json),
         Command::Bench(arguments) => bench::run(arguments, fen.json),
         Command::Cost(arguments) => cost::run(arguments, fen.json),
         Command::Cluster(arguments) => cluster::run(arguments, fen.json),
-        Command::Completions(arguments) => manual::completions(arguments),
+        Command::Completions(arguments) => manual::print_shell_completions(arguments),
         Command::Collections(arguments) => collections::run(arguments, fen.json),
         Command::Console(arguments) => console::run(arguments, fen.json),
         Command::Customer(arguments) => customer::run(arguments, fen.json),
@@ -327,7 +327,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Export(arguments) => export::run(arguments, fen.json),
         Command::Feed(arguments) => feed::run(arguments),
         Command::Gl(arguments) => gl::run(arguments, fen.json),
-        Command::Hold(arguments) => rule::hold(arguments, fen.json),
+        Command::Hold(arguments) => rule::place_or_release_hold(arguments, fen.json),
         Command::Import(arguments) => import::run(arguments, fen.json),
         Command::Interbank(_) => interbank::run(),
         Command::Interest(arguments) => interest::run(arguments),
@@ -335,19 +335,19 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Proof(arguments) => proof::run(arguments, fen.json),
         Command::Proposals(arguments) => access::proposals::run(arguments, fen.json),
         Command::Loan(arguments) => loan::run(arguments, fen.json),
-        Command::Manual(arguments) => manual::manual(arguments),
+        Command::Manual(arguments) => manual::write_man_pages(arguments),
         Command::Model(arguments) => model::run(arguments, fen.json),
         Command::Document(arguments) => document::run(arguments, fen.json),
-        Command::Pay(arguments) => transfer::pay(arguments, fen.json),
+        Command::Pay(arguments) => transfer::run_pay(arguments, fen.json),
         Command::Portfolio(arguments) => portfolio::run(arguments, fen.json),
-        Command::Post(arguments) => transfer::post(arguments, fen.json),
+        Command::Post(arguments) => transfer::run_post_reservation(arguments, fen.json),
         Command::Takings(arguments) => microfinance::takings::run(arguments, fen.json),
         Command::Guarantee(arguments) => microfinance::guarantee::run(arguments, fen.json),
         Command::Collateral(arguments) => microfinance::collateral::run(arguments, fen.json),
         Command::Receivable(arguments) => receivable::run(arguments, fen.json),
         Command::Relay(_) => relay::run(),
-        Command::Reserve(arguments) => transfer::reserve(arguments, fen.json),
-        Command::Reverse(arguments) => transfer::reverse(arguments, fen.json),
+        Command::Reserve(arguments) => transfer::run_reserve(arguments, fen.json),
+        Command::Reverse(arguments) => transfer::run_reverse(arguments, fen.json),
         Command::Rule(arguments) => rule::run(arguments, fen.json),
         Command::Schedule(arguments) => schedule::run(arguments),
         Command::Screening(arguments) => screening::run(arguments, fen.json),
@@ -357,6 +357,6 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::TrialBalance(arguments) => trial_balance::run(arguments, fen.json),
         Command::Turnover(arguments) => turnover::run(arguments, fen.json),
         Command::Verify(arguments) => verify::run(arguments, fen.json),
-        Command::Void(arguments) => transfer::void(arguments, fen.json),
+        Command::Void(arguments) => transfer::run_void_reservation(arguments, fen.json),
     }
 }

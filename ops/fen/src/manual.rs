@@ -32,7 +32,7 @@ pub(crate) struct ManualArguments {
 }
 
 /// Runs `fen completions`.
-pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<Exit, Failure> {
+pub(crate) fn print_shell_completions(arguments: &CompletionsArguments) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut Cli::command(), "fen", &mut script);
     print_stdout(&String::from_utf8_lossy(&script))?;
@@ -40,7 +40,7 @@ pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<Exit, Fail
 }
 
 /// Runs `fen manual`.
-pub(crate) fn manual(arguments: &ManualArguments) -> Result<Exit, Failure> {
+pub(crate) fn write_man_pages(arguments: &ManualArguments) -> Result<Exit, Failure> {
     let folder = &arguments.folder;
     let written =
         std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Cli::command(), folder));

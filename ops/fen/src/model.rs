@@ -7,7 +7,7 @@ mod features;
 mod score;
 
 pub(crate) use features::ErrorJson;
-pub(crate) use score::{ReasonJson, to_line};
+pub(crate) use score::{ReasonJson, serialize_json_line};
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count};
@@ -54,7 +54,7 @@ struct CheckModelArguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        ModelCommand::Check(arguments) => check(arguments, json),
+        ModelCommand::Check(arguments) => check_model(arguments, json),
         ModelCommand::Score(arguments) => score::run(arguments, json),
     }
 }
@@ -75,7 +75,7 @@ pub(crate) fn file_failure(path: &Path, error: &FileError) -> Failure {
     }
 }
 
-fn check(arguments: &CheckModelArguments, json: bool) -> Result<Exit, Failure> {
+fn check_model(arguments: &CheckModelArguments, json: bool) -> Result<Exit, Failure> {
     let model = open(&arguments.file)?;
     let saved_path = arguments.keep.as_ref().map(|directory| store_model(&arguments.file, directory));
     let saved_path = saved_path.transpose().map_err(|error| Failure::unreachable(error.to_string()))?;
@@ -84,23 +84,23 @@ fn check(arguments: &CheckModelArguments, json: bool) -> Result<Exit, Failure> {
             let values = if let FeatureKind::OneOf(values) = &feature.kind { Some(values) } else { None };
             let seen = feature.training_range.map(|(low, high)| [low.to_string(), high.to_string()]);
             json!({
-                "name": feature.name, "kind": kind(feature), "values": values, "seen": seen,
+                "name": feature.name, "kind": feature_kind_name(feature), "values": values, "seen": seen,
                 "may_be_missing": feature.may_be_missing,
             })
         });
         let line = json!({
-            "hash": model.hash().to_string(), "form": model.format_name(), "name": model.name(), "trees": model.trees(),
+            "hash": model.hash().to_string(), "form": model.format_name(), "name": model.name(), "trees": model.tree_count(),
             "score": if model.is_probability() { "probability" } else { "points" },
             "features": features.collect::<Vec<_>>(), "kept": saved_path,
         });
         print_stdout(&format!("{line}\n"))?;
     } else {
-        print_stdout(&to_text(&model, saved_path.as_deref()))?;
+        print_stdout(&format_model_summary(&model, saved_path.as_deref()))?;
     }
     Ok(Exit::Done)
 }
 
-fn kind(feature: &Feature) -> &'static str {
+fn feature_kind_name(feature: &Feature) -> &'static str {
     match feature.kind {
         FeatureKind::Number => "number",
         FeatureKind::Code => "code",
@@ -111,9 +111,10 @@ fn kind(feature: &Feature) -> &'static str {
 /// Maximum number of features listed in text output.
 const LISTED_FEATURES_MAX: usize = 50;
 
-fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
+fn format_model_summary(model: &Model, saved_path: Option<&Path>) -> String {
     let features = model.features();
-    let trees = if model.trees() > 0 { format!(", {} trees", model.trees()) } else { String::new() };
+    let trees =
+        if model.tree_count() > 0 { format!(", {} trees", model.tree_count()) } else { String::new() };
     let name = model.name().map_or(String::new(), |name| format!("{name}: "));
     let score = if model.is_probability() { "a probability from 0 to 1" } else { "points" };
     let mut out = format!(
@@ -133,7 +134,7 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
         let missing = if feature.may_be_missing { "scored" } else { "refused" };
         vec![feature.name.clone(), values, missing.to_owned()]
     });
-    out += &print::table(&columns, rows);
+    out += &print::render_table(&columns, rows);
     if features.len() > LISTED_FEATURES_MAX {
         let more = features.len() - LISTED_FEATURES_MAX;
         writeln!(out, "  and {more} more; --json lists them all").expect("writing to a string cannot fail");

@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde_json::json;
 
 /// Changes an account's agreements on the business date. Returns a failure if the command was rejected.
-pub(crate) fn change_agreement(
+pub(crate) fn submit_account_action(
     connection: &dyn Connection,
     account: u128,
     action: AgreementAction,
@@ -31,9 +31,9 @@ pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome,
     let status = &outcome.status;
     let rejection = i18n::rejection_message(status).map_or_else(|| status.replace('_', " "), str::to_owned);
     let failure = Failure::rejected(translate!("cli-common-rejected-rejection", rejection));
-    let help = i18n::remedy(status);
+    let help = i18n::remedy_for_status(status);
     Err(match help {
-        Some(help) => failure.help(help),
+        Some(help) => failure.with_help(help),
         None => failure,
     })
 }
@@ -70,14 +70,14 @@ pub(crate) fn print_outcome(
 
 /// Formats the next step as a command that can be pasted.
 pub(crate) fn next_step(purpose: &str, command: &str, books: &LedgerArguments) -> String {
-    translate!("cli-common-next-step", purpose, command, books = books.arguments())
+    translate!("cli-common-next-step", purpose, command, books = books.to_shell_arguments())
 }
 
 /// Looks up an account that must exist.
 pub(crate) fn require_account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
     connection.account(AccountId::new(id))?.ok_or_else(|| {
         Failure::rejected(translate!("cli-common-account-does-not-exist", account = print::format_id(id)))
-            .help(text!("cli-common-fen-search-accounts-lists-accounts"))
+            .with_help(text!("cli-common-fen-search-accounts-lists-accounts"))
     })
 }
 
@@ -86,7 +86,7 @@ pub(crate) fn parse_amount(text: &str, ledger: u32) -> Result<u128, Failure> {
     formatting::parse_amount(text, ledger).ok_or_else(|| {
         let example = formatting::example_amount(ledger);
         Failure::usage(translate!("cli-common-invalid-amount-in", text, currency = print::currency(ledger)))
-            .help(translate!("cli-common-use-format-digits-and-decimal-point-without", example))
+            .with_help(translate!("cli-common-use-format-digits-and-decimal-point-without", example))
     })
 }
 

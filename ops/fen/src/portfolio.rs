@@ -48,18 +48,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )));
         }
     } else {
-        models = models::fetch(books.as_ref())?;
+        models = models::fetch_model_reports(books.as_ref())?;
     }
     if json {
         print_stdout(&(report::portfolio_with_models(&portfolio, &models) + "\n"))?;
     } else {
-        let model_texts = models.iter().map(|model| format!("\n{}", models::to_text(model)));
-        print_stdout(&(to_text(&portfolio) + &model_texts.collect::<String>()))?;
+        let model_texts = models.iter().map(|model| format!("\n{}", models::format_model_report(model)));
+        print_stdout(&(format_portfolio(&portfolio) + &model_texts.collect::<String>()))?;
     }
     Ok(Exit::Done)
 }
 
-fn to_text(portfolio: &Portfolio) -> String {
+fn format_portfolio(portfolio: &Portfolio) -> String {
     if portfolio.products.is_empty() {
         return translate_line!("cli-portfolio-there-are-no-products");
     }
@@ -83,7 +83,7 @@ fn is_used(product: &ProductPortfolio) -> bool {
 }
 
 /// Formats a share as a percentage.
-fn ratio(part: Money, total: Money) -> String {
+fn format_money_percentage(part: Money, total: Money) -> String {
     formatting::format_percentage(part.get(), total.get())
 }
 
@@ -108,11 +108,14 @@ fn product_text(product: &ProductPortfolio) -> String {
         (text!("cli-portfolio-non-performing"), money(product.non_performing())),
         (
             text!("cli-portfolio-non-performing-ratio"),
-            ratio(product.non_performing(), product.open.principal),
+            format_money_percentage(product.non_performing(), product.open.principal),
         ),
         (text!("cli-portfolio-non-accrual"), money(product.non_accrual.principal)),
         (text!("cli-portfolio-provisions"), money(product.open.provision)),
-        (text!("cli-portfolio-first-time-borrowers-share"), ratio(product.first_time_drawn, product.drawn)),
+        (
+            text!("cli-portfolio-first-time-borrowers-share"),
+            format_money_percentage(product.first_time_drawn, product.drawn),
+        ),
         (text!("cli-common-principal-written-off"), money(product.given_up.principal)),
         (text!("cli-portfolio-recovered"), money(product.recovered)),
         (text!("cli-portfolio-principal-sold"), money(product.sold.principal)),
@@ -120,8 +123,10 @@ fn product_text(product: &ProductPortfolio) -> String {
         (text!("cli-portfolio-compensation-billed"), money(product.compensation_billed)),
     ];
     let columns = [Column::Text(""), Column::Number("")];
-    out +=
-        &print::table(&columns, summary_rows.into_iter().map(|(name, value)| vec![name.to_owned(), value]));
+    out += &print::render_table(
+        &columns,
+        summary_rows.into_iter().map(|(name, value)| vec![name.to_owned(), value]),
+    );
     let slices = |head, names: Vec<String>, slices: &[Slice]| {
         let columns = [
             Column::Text(head),
@@ -131,10 +136,10 @@ fn product_text(product: &ProductPortfolio) -> String {
             Column::Number(text!("cli-portfolio-provisions")),
         ];
         let rows = names.into_iter().zip(slices).map(|(name, slice)| {
-            let share = ratio(slice.principal, product.open.principal);
+            let share = format_money_percentage(slice.principal, product.open.principal);
             vec![name, count(slice.loans), money(slice.principal), share, money(slice.provision)]
         });
-        String::from("\n") + &print::table(&columns, rows)
+        String::from("\n") + &print::render_table(&columns, rows)
     };
     let classes = Class::ALL.iter().map(|class| i18n::display_name(class.name())).collect();
     out += &slices(text!("cli-portfolio-class"), classes, &product.classes);
@@ -171,13 +176,13 @@ fn format_vintage_table(product: &ProductPortfolio, money: impl Fn(Money) -> Str
             money(vintage.drawn),
             money(vintage.principal),
             money(vintage.principal_past_due_30),
-            ratio(vintage.principal_past_due_30, vintage.drawn),
+            format_money_percentage(vintage.principal_past_due_30, vintage.drawn),
             money(vintage.principal_past_due_90),
-            ratio(vintage.principal_past_due_90, vintage.drawn),
+            format_money_percentage(vintage.principal_past_due_90, vintage.drawn),
             money(vintage.written_off),
         ]
     });
-    String::from("\n") + &print::table(&columns, rows)
+    String::from("\n") + &print::render_table(&columns, rows)
 }
 
 fn format_funder_table(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> String {
@@ -187,5 +192,5 @@ fn format_funder_table(product: &ProductPortfolio, money: impl Fn(Money) -> Stri
     let columns =
         [Column::Number(text!("cli-portfolio-funder")), Column::Number(text!("cli-portfolio-at-stake-owed"))];
     let rows = product.funders.iter().map(|(id, stake)| vec![id.to_string(), money(*stake)]);
-    String::from("\n") + &print::table(&columns, rows)
+    String::from("\n") + &print::render_table(&columns, rows)
 }

@@ -25,14 +25,14 @@ impl Column {
 }
 
 /// Renders a table indented by two spaces. The header is omitted if all column names are empty.
-pub(crate) fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+pub(crate) fn render_table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     if columns.iter().any(|column| !column.name().is_empty()) {
         table.set_header(columns.iter().map(|column| header_cell(*column)));
     }
     for row in rows {
-        table.add_row(row.into_iter().zip(columns).map(|(text, column)| cell(text, *column)));
+        table.add_row(row.into_iter().zip(columns).map(|(text, column)| aligned_cell(text, *column)));
     }
     let mut out = String::new();
     for line in table.lines() {
@@ -47,10 +47,10 @@ pub(crate) fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<Strin
 }
 
 fn header_cell(column: Column) -> Cell {
-    cell(column.name().to_owned(), column)
+    aligned_cell(column.name().to_owned(), column)
 }
 
-fn cell(text: String, column: Column) -> Cell {
+fn aligned_cell(text: String, column: Column) -> Cell {
     match column {
         Column::Text(_) => Cell::new(text),
         Column::Number(_) => Cell::new(text).set_alignment(CellAlignment::Right),
@@ -66,7 +66,7 @@ pub(crate) fn account_name(id: AccountId) -> String {
 
 /// Returns the name of an internal general ledger account. Some of these names end with a currency.
 pub(crate) fn internal_account_name(id: AccountId) -> Option<String> {
-    let (kind, foreign) = fen_accounting::internal::classify(id)?;
+    let (kind, foreign) = fen_accounting::internal::classify_account(id)?;
     let name = i18n::translate_name(kind.name());
     Some(foreign.map_or_else(|| name.to_owned(), |foreign| format!("{name} {}", currency(foreign))))
 }
@@ -90,7 +90,7 @@ mod tests {
         let rows = [["cash", "1.00"], ["customers", "-12,345.60"]];
         let rows = rows.map(|row| row.map(str::to_owned).to_vec());
         assert_eq!(
-            table(&[Column::Text("account"), Column::Number("balance")], rows),
+            render_table(&[Column::Text("account"), Column::Number("balance")], rows),
             "  account       balance\n  cash             1.00\n  customers  -12,345.60\n"
         );
     }

@@ -56,8 +56,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.place.open()?;
     let mut rejected = None;
     for (file, product) in arguments.files.iter().zip(&products) {
-        let warnings = if json { i18n::in_english(|| warnings(product)) } else { warnings(product) };
-        match put(connection.as_ref(), file, product)? {
+        let warnings = if json {
+            i18n::in_english(|| product_term_warnings(product))
+        } else {
+            product_term_warnings(product)
+        };
+        match store_product(connection.as_ref(), file, product)? {
             Ok(status) if json => {
                 let mut output = json!({"file": file, "id": product["id"], "status": status.name()});
                 if !warnings.is_empty() {
@@ -113,7 +117,7 @@ fn amounts_without_decimal_point(product: &Value) -> Vec<String> {
 }
 
 /// Returns warnings for terms that are probably not interpreted as intended.
-fn warnings(product: &Value) -> Vec<String> {
+fn product_term_warnings(product: &Value) -> Vec<String> {
     let has = |name: &str| !product[name].is_null();
     let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
     let rate_period = lacks_rate_period.then(|| text!("cli-product-rate-min-and-rate-max-do-not").to_owned());
@@ -139,7 +143,7 @@ fn describe_omitted_terms(fields: &Value) -> String {
             translate_line!("cli-product-labelled-line", label, descriptions = descriptions.join("; "))
         }
     };
-    let assignment = |term: &ProductTerm| format!("{} = {}", term.name, show::value(term));
+    let assignment = |term: &ProductTerm| format!("{} = {}", term.name, show::format_term_value(term));
     line(text!("cli-product-not-specified-so-default-applies"), &by_default, assignment)
         + &line(text!("cli-product-set-by-each-loan"), &per_loan, show::describe_per_loan_term)
 }
@@ -168,7 +172,7 @@ fn dates_as_text(value: Value) -> Value {
 }
 
 /// Stores a file's product. The inner error rejects this file only; the outer one ends the command.
-fn put(
+fn store_product(
     connection: &dyn Connection,
     file: &Path,
     fields: &Value,
@@ -179,14 +183,16 @@ fn put(
         Err(FieldError { field, reason }) if field.is_empty() => return Ok(Err(rejected(&reason))),
         Err(FieldError { field, reason }) => {
             let failure = rejected(&format!("{field}: {reason}"));
-            return Ok(Err(failure.help(text!("cli-product-fen-exec-help-names-every-field"))));
+            return Ok(Err(failure.with_help(text!("cli-product-fen-exec-help-names-every-field"))));
         }
     };
     Ok(match connection.put_product(product).map(|outcome| outcome.status) {
         Ok(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
-        Ok(status) => {
-            Err(rejected(status.name()).help(i18n::terms_remedy("product", status.name(), status.help())))
-        }
+        Ok(status) => Err(rejected(status.name()).with_help(i18n::terms_remedy(
+            "product",
+            status.name(),
+            status.help(),
+        ))),
         // The command had no effect, and the ledger is still running.
         Err(
             error @ (ConnectionError::Rejected(_)

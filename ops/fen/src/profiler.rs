@@ -12,7 +12,7 @@ const SAMPLING_FREQUENCY_HZ: i32 = 99;
 const SKIPPED_LIBRARIES: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
 
 /// Samples the process for a duration. Fails while another profile is in progress.
-pub(crate) fn profile(duration: Duration) -> Result<String, String> {
+pub(crate) fn capture_cpu_profile(duration: Duration) -> Result<String, String> {
     let describe = |error: pprof::Error| format!("cannot take a CPU profile: {error}");
     let builder =
         pprof::ProfilerGuardBuilder::default().frequency(SAMPLING_FREQUENCY_HZ).blocklist(&SKIPPED_LIBRARIES);

@@ -7,12 +7,12 @@ use std::rc::Rc;
 
 /// Creates a progress bar for bytes read.
 pub(crate) fn bytes_bar(label: &'static str, total: u64) -> ProgressBar {
-    bar(label, total, "{msg:>10} {wide_bar} {bytes}/{total_bytes}  {eta}")
+    create_progress_bar(label, total, "{msg:>10} {wide_bar} {bytes}/{total_bytes}  {eta}")
 }
 
 /// Creates a progress bar for a count of items.
 pub(crate) fn items_bar(label: &'static str, total: u64) -> ProgressBar {
-    bar(label, total, "{msg:>10} {wide_bar} {human_pos}/{human_len}  {per_sec}  {eta}")
+    create_progress_bar(label, total, "{msg:>10} {wide_bar} {human_pos}/{human_len}  {per_sec}  {eta}")
 }
 
 /// Returns a callback that draws a progress bar for each phase of an import.
@@ -28,7 +28,7 @@ pub(crate) fn import_bars() -> ImportProgress {
     })
 }
 
-fn bar(label: &'static str, total: u64, template: &str) -> ProgressBar {
+fn create_progress_bar(label: &'static str, total: u64, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
     ProgressBar::new(total).with_style(style).with_message(label)
 }

@@ -6,8 +6,8 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    change_agreement, format_money, new_id, new_number_in_slot, next_step, parse_amount, print_outcome,
-    require_account,
+    format_money, new_id, new_number_in_slot, next_step, parse_amount, print_outcome, require_account,
+    submit_account_action,
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -142,15 +142,19 @@ fn parse_percent(text: &str) -> Result<Percent, String> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        ReceivableCommand::Confirm(options) => confirm(options, json),
+        ReceivableCommand::Confirm(options) => confirm_receivable(options, json),
         ReceivableCommand::Assign(options) => assign_part(&options.part, json),
-        ReceivableCommand::Sell(options) => sell(options, json),
-        ReceivableCommand::Show { receivable, books } => show(*receivable, books.open()?.as_ref(), json),
-        ReceivableCommand::List { account, books } => list(*account, books.open()?.as_ref(), json),
+        ReceivableCommand::Sell(options) => sell_receivable(options, json),
+        ReceivableCommand::Show { receivable, books } => {
+            show_receivable(*receivable, books.open()?.as_ref(), json)
+        }
+        ReceivableCommand::List { account, books } => {
+            list_receivables(*account, books.open()?.as_ref(), json)
+        }
     }
 }
 
-fn confirm(options: &ConfirmReceivableArguments, json: bool) -> Result<Exit, Failure> {
+fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Result<Exit, Failure> {
     let ConfirmReceivableArguments { debtor, supplier, due, books, .. } = options;
     let connection = books.open()?;
     let ledger = require_account(connection.as_ref(), *debtor)?.ledger.get();
@@ -169,7 +173,7 @@ fn confirm(options: &ConfirmReceivableArguments, json: bool) -> Result<Exit, Fai
             product_id: options.overdue_product.unwrap_or(0),
         },
     };
-    let outcome = change_agreement(connection.as_ref(), *debtor, on_receivable(id, act))?;
+    let outcome = submit_account_action(connection.as_ref(), *debtor, build_receivable_action(id, act))?;
     let name = print::format_id(id);
     let message = translate!(
         "cli-receivable-receivable-owes-to-due-on",
@@ -193,17 +197,17 @@ fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<R
             "cli-receivable-receivable-does-not-exist",
             receivable = print::format_id(receivable)
         ))
-        .help(text!("cli-receivable-fen-receivable-list-account-lists-what-account"))
+        .with_help(text!("cli-receivable-fen-receivable-list-account-lists-what-account"))
     })
 }
 
 /// Builds an action on a receivable.
-pub(crate) fn on_receivable(receivable_id: u128, act: ReceivableAction) -> AgreementAction {
+pub(crate) fn build_receivable_action(receivable_id: u128, act: ReceivableAction) -> AgreementAction {
     AgreementAction::Receivable(ReceivableOrder { receivable_id, act })
 }
 
 /// Builds the assignment of a part, which is also the basis of a sale.
-fn assignment(part: &ReceivablePart, id: u128, amount: u128) -> Passing {
+fn build_assignment(part: &ReceivablePart, id: u128, amount: u128) -> Passing {
     Passing {
         id,
         from: AccountId::new(part.from),
@@ -219,8 +223,9 @@ fn assign_part(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
     let ledger = require_receivable(connection.as_ref(), part.receivable)?.ledger;
     let amount = parse_amount(&part.amount, ledger)?;
     let id = part.id.unwrap_or_else(new_id);
-    let act = ReceivableAction::Pass(assignment(part, id, amount));
-    let outcome = change_agreement(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
+    let act = ReceivableAction::Pass(build_assignment(part, id, amount));
+    let outcome =
+        submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act))?;
     let message = translate!(
         "cli-receivable-holds-of-receivable-now",
         part = print::format_id(part.to),
@@ -230,7 +235,7 @@ fn assign_part(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
+fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
     let part = &options.part;
     let connection = part.books.open()?;
     let document = require_receivable(connection.as_ref(), part.receivable)?;
@@ -242,8 +247,10 @@ fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
-    let act = ReceivableAction::Sell { passing: assignment(part, id, amount), price: Amount::new(price) };
-    let outcome = change_agreement(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
+    let act =
+        ReceivableAction::Sell { passing: build_assignment(part, id, amount), price: Amount::new(price) };
+    let outcome =
+        submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act))?;
     let message = translate!(
         "cli-receivable-paid-to-for-of-receivable",
         part = print::format_id(part.to),
@@ -260,7 +267,7 @@ fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Resu
     let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
         Failure::rejected(text!("cli-receivable-ledger-has-no-business-date-yet"))
-            .help(text!("cli-receivable-specify-price-or-close-day"))
+            .with_help(text!("cli-receivable-specify-price-or-close-day"))
     })?;
     let due = Day::parse(&document.due_on).unwrap_or(today);
     Ok(u128::try_from(today.days_until(due)).unwrap_or(0))
@@ -277,7 +284,7 @@ fn discounted_amount(amount: u128, rate: Percent, days: u128) -> Result<u128, Fa
         .map(|numerator| numerator / denominator);
     discount.and_then(|discount| amount.checked_sub(discount)).filter(|price| *price > 0).ok_or_else(|| {
         Failure::rejected(text!("cli-receivable-discount-leaves-nothing-to-pay"))
-            .help(text!("cli-receivable-specify-lower-rate"))
+            .with_help(text!("cli-receivable-specify-lower-rate"))
     })
 }
 
@@ -286,7 +293,7 @@ fn display_id(id: &str) -> String {
     id.parse().map_or_else(|_| id.to_owned(), print::format_id)
 }
 
-fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+fn show_receivable(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let document = require_receivable(connection, receivable)?;
     if json {
         print_stdout(&format!("{}\n", json!(document)))?;
@@ -325,7 +332,7 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
             Column::Text(text!("cli-receivable-recourse-to")),
             Column::Text(""),
         ];
-        print::table(&columns, holdings) + "\n"
+        print::render_table(&columns, holdings) + "\n"
     };
     let assignments = document.handovers.iter().map(|assignment| {
         let status = assignment.status.replace('_', " ");
@@ -351,7 +358,7 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
         Column::Number(text!("cli-common-amount")),
         Column::Number(text!("cli-receivable-paid")),
     ];
-    print_stdout(&(headline + &held + &print::table(&columns, assignments)))?;
+    print_stdout(&(headline + &held + &print::render_table(&columns, assignments)))?;
     Ok(Exit::Done)
 }
 
@@ -372,7 +379,7 @@ fn describe_status(document: &ReceivableResponse) -> String {
     }
 }
 
-fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+fn list_receivables(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     crate::order::require_account(connection, account)?;
     let documents = connection.run_report(report_query::AccountReceivables(AccountId::new(account)))?;
     if json {
@@ -411,7 +418,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         Column::Number(text!("cli-receivable-holds")),
         Column::Text(""),
     ];
-    print_stdout(&print::table(&columns, rows))?;
+    print_stdout(&print::render_table(&columns, rows))?;
     Ok(Exit::Done)
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn run() -> Result<Exit, Failure> {
         Failure::unreachable(
             "the relay is a separate program, fen-relay, which was found neither next to fen nor on the PATH",
         )
-        .help(
+        .with_help(
             "build it with `cargo build --release -p fen-relay` (add `--features kafka` for Apache \
              Kafka), and install it next to fen",
         )

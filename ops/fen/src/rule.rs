@@ -4,7 +4,9 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{change_agreement, format_money, next_step, parse_amount, print_outcome, require_account};
+use crate::order::{
+    format_money, next_step, parse_amount, print_outcome, require_account, submit_account_action,
+};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -132,16 +134,16 @@ enum HoldCommand {
 /// Runs `fen rule`.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        RuleCommand::Set(request) => set(request, json),
+        RuleCommand::Set(request) => set_spending_rule(request, json),
         RuleCommand::End(AccountArguments { account, books }) => {
             let connection = books.open()?;
-            let outcome = change_agreement(connection.as_ref(), *account, AgreementAction::EndRule)?;
+            let outcome = submit_account_action(connection.as_ref(), *account, AgreementAction::EndRule)?;
             let message =
                 translate!("cli-rule-removed-spending-rule-of-account", account = print::format_id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         RuleCommand::Show(AccountArguments { account, books }) => {
-            show(*account, books.open()?.as_ref(), json)
+            show_account_rules(*account, books.open()?.as_ref(), json)
         }
     }
 }
@@ -150,7 +152,7 @@ fn account_ids(ids: &[u128]) -> Vec<AccountId> {
     ids.iter().copied().map(AccountId::new).collect()
 }
 
-fn set(request: &SetSpendingRuleArguments, json: bool) -> Result<Exit, Failure> {
+fn set_spending_rule(request: &SetSpendingRuleArguments, json: bool) -> Result<Exit, Failure> {
     let AccountArguments { account: id, books } = &request.one;
     let connection = books.open()?;
     let ledger = require_account(connection.as_ref(), *id)?.ledger.get();
@@ -170,9 +172,9 @@ fn set(request: &SetSpendingRuleArguments, json: bool) -> Result<Exit, Failure> 
     };
     if rule == SpendingRule::default() {
         return Err(Failure::usage(text!("cli-rule-rule-has-no-conditions"))
-            .help(text!("cli-rule-specify-allowed-payees")));
+            .with_help(text!("cli-rule-specify-allowed-payees")));
     }
-    let outcome = change_agreement(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
+    let outcome = submit_account_action(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
     let name = print::format_id(*id);
     let next = next_step(text!("cli-common-to-view-it"), &format!("rule show {name}"), books);
     let message = translate!("cli-rule-spending-rule-now-applies-to-account", account = name, next);
@@ -180,7 +182,7 @@ fn set(request: &SetSpendingRuleArguments, json: bool) -> Result<Exit, Failure> 
 }
 
 /// Runs `fen hold`.
-pub(crate) fn hold(arguments: &HoldArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn place_or_release_hold(arguments: &HoldArguments, json: bool) -> Result<Exit, Failure> {
     let (target, text, reference) = match &arguments.act {
         HoldCommand::Place { one: target, amount, reference, .. } => (target, amount, *reference),
         HoldCommand::Release { one: target, left, reference, .. } => (target, left, *reference),
@@ -226,12 +228,12 @@ pub(crate) fn hold(arguments: &HoldArguments, json: bool) -> Result<Exit, Failur
             (AgreementAction::Release { reference, left, by: by.map(AccountId::new) }, message)
         }
     };
-    let outcome = change_agreement(connection.as_ref(), target.account, action)?;
+    let outcome = submit_account_action(connection.as_ref(), target.account, action)?;
     let next = next_step(text!("cli-rule-to-list-holds"), &format!("rule show {name}"), &target.books);
     print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
 }
 
-fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
+fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let ledger = require_account(connection, id)?.ledger.get();
     let agreements = connection.run_report(report_query::Rules(vec![AccountId::new(id)]))?.pop().flatten();
     if json {
@@ -279,6 +281,6 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
         account = name,
         currency = print::currency(ledger)
     ) + "\n";
-    print_stdout(&(title + &print::table(&columns, rule.chain(holds))))?;
+    print_stdout(&(title + &print::render_table(&columns, rule.chain(holds))))?;
     Ok(Exit::Done)
 }

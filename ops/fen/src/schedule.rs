@@ -47,11 +47,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
         Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
-            .help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
+            .with_help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
     })?;
     let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let schedule = schedule(&terms).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
+        Failure::rejected(format!("{}: {status}", status.field())).with_help(i18n::terms_remedy(
             "loan",
             status.name(),
             status.help(),
@@ -59,7 +59,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     })?;
     let cost = annual_cost(&terms, &schedule);
     print_stdout(&if arguments.table {
-        table(&schedule, currency, cost)
+        render_schedule_table(&schedule, currency, cost)
     } else {
         json_line(&schedule, currency, cost)
     })?;
@@ -87,7 +87,7 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
 fn invalid_terms(invalid: &FieldError) -> Failure {
     let location = if invalid.field.is_empty() { text!("cli-common-terms") } else { invalid.field.as_str() };
     Failure::rejected(format!("{location}: {}", invalid.reason))
-        .help(text!("cli-schedule-fen-schedule-help-lists-all-fields"))
+        .with_help(text!("cli-schedule-fen-schedule-help-lists-all-fields"))
 }
 
 fn json_line(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
@@ -127,7 +127,7 @@ fn write_rows(
     )
 }
 
-fn table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
+fn render_schedule_table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
     let columns = [
         Column::Number(text!("cli-common-n")),
         Column::Text(text!("cli-common-due")),
@@ -150,5 +150,5 @@ fn table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> S
         total = money(schedule.total),
         cost
     );
-    print::table(&columns, rows) + &totals
+    print::render_table(&columns, rows) + &totals
 }

@@ -8,9 +8,10 @@ use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_customers::DetailField;
 use fen_screening::{
-    ListError, ListHit, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
+    ListError, ListHit, MATCH_SCORE, PayeeMatch, PreparedName, SanctionsList, Screener, ScreeningOutcome,
+    match_score,
 };
-use fen_tabular::{Table, TableConfig, TableError, TextEncoding};
+use fen_tabular::{TableConfig, TableError, TableReader, TextEncoding};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::fs::File;
@@ -97,7 +98,11 @@ impl ListArguments {
     }
 
     /// Formats hits as a table. Each row starts with the screened party.
-    fn table<'a>(&self, screener: &Screener, hits: impl Iterator<Item = (String, &'a ListHit)>) -> String {
+    fn render_hits_table<'a>(
+        &self,
+        screener: &Screener,
+        hits: impl Iterator<Item = (String, &'a ListHit)>,
+    ) -> String {
         let columns = [
             Column::Text(text!("cli-screening-screened")),
             Column::Text(text!("cli-screening-result")),
@@ -119,7 +124,7 @@ impl ListArguments {
             ]
         };
         let rows: Vec<Vec<String>> = hits.map(row).collect();
-        if rows.is_empty() { String::new() } else { print::table(&columns, rows) }
+        if rows.is_empty() { String::new() } else { print::render_table(&columns, rows) }
     }
 }
 
@@ -134,20 +139,20 @@ fn outcome_text(outcome: ScreeningOutcome) -> &'static str {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
-        ScreeningCommand::Check { name, lists } => check(name, lists, json),
+        ScreeningCommand::Check { name, lists } => screen_name(name, lists, json),
         ScreeningCommand::Customers { lists, books } => screen_customers(lists, books, json),
-        ScreeningCommand::Compare { pairs, encoding } => compare(pairs, *encoding),
+        ScreeningCommand::Compare { pairs, encoding } => score_name_pairs(pairs, *encoding),
     }
 }
 
-fn check(name: &str, lists: &ListArguments, json: bool) -> Result<Exit, Failure> {
+fn screen_name(name: &str, lists: &ListArguments, json: bool) -> Result<Exit, Failure> {
     let screener = lists.load()?;
     let result = screener.screen(name);
     print_stdout(&if json {
         json!({"outcome": result.outcome, "hits": result.hits, "lists": lists.to_json(&screener)}).to_string()
             + "\n"
     } else {
-        let table = lists.table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
+        let table = lists.render_hits_table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
         translate_line!("cli-screening-outcome", outcome = outcome_text(result.outcome)) + &table
     })?;
     Ok(if result.outcome == ScreeningOutcome::Clear { Exit::Done } else { Exit::Rejected })
@@ -181,14 +186,14 @@ fn screen_customers(lists: &ListArguments, books: &LedgerArguments, json: bool) 
         let unreadable: String = unreadable
             .map(|((customer, _), _)| translate_line!("cli-screening-no-letters", customer = customer))
             .collect();
-        lists.table(&screener, hits)
+        lists.render_hits_table(&screener, hits)
             + &unreadable
             + &translate_line!("cli-screening-summary", customers, alerts = alerts.len())
     })?;
     Ok(if alerts.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-fn compare(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit, Failure> {
+fn score_name_pairs(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit, Failure> {
     let table_error = |error: TableError| file_error(path, describe_table_error(&error));
     let config = TableConfig {
         encoding,
@@ -196,15 +201,16 @@ fn compare(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit, Failure>
         ..TableConfig::default()
     };
     let file = File::open(path).map_err(|error| file_error(path, error))?;
-    let mut table = Table::open(file, &config).map_err(table_error)?;
+    let mut table = TableReader::open(file, &config).map_err(table_error)?;
     let [query, candidate] = ["query", "candidate"].map(|column| {
-        let position = table.column(column).map_err(|error| file_error(path, error))?;
+        let position = table.find_column(column).map_err(|error| file_error(path, error))?;
         position.ok_or_else(|| file_error(path, translate!("cli-screening-missing-column", column)))
     });
     let (query, candidate) = (query?, candidate?);
     while let Some(row) = table.next_row().map_err(table_error)? {
-        let score = score(&Name::new(row.cell(query)), &Name::new(row.cell(candidate)));
-        let line = json!({"match": score >= MATCH_SCORE, "score": score, "payee": PayeeMatch::of(score)});
+        let score = match_score(&PreparedName::new(row.cell(query)), &PreparedName::new(row.cell(candidate)));
+        let line =
+            json!({"match": score >= MATCH_SCORE, "score": score, "payee": PayeeMatch::from_score(score)});
         print_stdout(&(line.to_string() + "\n"))?;
     }
     Ok(Exit::Done)

@@ -158,7 +158,7 @@ fn parse_flags<T: Copy>(
     ranges::parse_flag_names(names.iter().map(String::as_str), known, none, with).map_err(Failure::usage)
 }
 
-fn bounds<T: PartialOrd + Copy, U: PartialOrd + Copy>(
+fn convert_bounds<T: PartialOrd + Copy, U: PartialOrd + Copy>(
     request: Option<&Bounds<T>>,
     convert: impl Fn(T) -> U,
 ) -> Bounds<U> {
@@ -197,18 +197,18 @@ fn search_transfers(request: &TransferSearchArguments, json: bool) -> Result<Exi
     };
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);
     let search = TransferSearch {
-        id: bounds(shared.id.as_ref(), TransferId::new),
+        id: convert_bounds(shared.id.as_ref(), TransferId::new),
         debit_account_id: request.debit.map(AccountId::new),
         credit_account_id: request.credit.map(AccountId::new),
         account_id: request.account.map(AccountId::new),
-        amount: bounds(request.amount.as_ref(), Amount::new),
-        pending_id: bounds(request.pending.as_ref(), TransferId::new),
+        amount: convert_bounds(request.amount.as_ref(), Amount::new),
+        pending_id: convert_bounds(request.pending.as_ref(), TransferId::new),
         user_data_128: shared.reference.clone().unwrap_or_default(),
         user_data_64: shared.user_data_64.clone().unwrap_or_default(),
         user_data_32: shared.user_data_32.clone().unwrap_or_default(),
-        timeout: bounds(request.timeout.as_ref(), TimeoutSeconds::new),
-        ledger: bounds(shared.ledger.as_ref(), LedgerCode::new),
-        code: bounds(shared.code.as_ref(), Code::new),
+        timeout: convert_bounds(request.timeout.as_ref(), TimeoutSeconds::new),
+        ledger: convert_bounds(shared.ledger.as_ref(), LedgerCode::new),
+        code: convert_bounds(shared.code.as_ref(), Code::new),
         flags: with,
         flags_without: without,
         direction: page.direction(),
@@ -257,17 +257,17 @@ fn search_accounts(request: &AccountSearchArguments, json: bool) -> Result<Exit,
         |names: &[String]| parse_flags(names, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);
     let search = AccountSearch {
-        id: bounds(shared.id.as_ref(), AccountId::new),
+        id: convert_bounds(shared.id.as_ref(), AccountId::new),
         customer: request.customer,
-        debits_pending: bounds(request.debits_pending.as_ref(), Amount::new),
-        debits_posted: bounds(request.debits_posted.as_ref(), Amount::new),
-        credits_pending: bounds(request.credits_pending.as_ref(), Amount::new),
-        credits_posted: bounds(request.credits_posted.as_ref(), Amount::new),
+        debits_pending: convert_bounds(request.debits_pending.as_ref(), Amount::new),
+        debits_posted: convert_bounds(request.debits_posted.as_ref(), Amount::new),
+        credits_pending: convert_bounds(request.credits_pending.as_ref(), Amount::new),
+        credits_posted: convert_bounds(request.credits_posted.as_ref(), Amount::new),
         user_data_128: shared.reference.clone().unwrap_or_default(),
         user_data_64: shared.user_data_64.clone().unwrap_or_default(),
         user_data_32: shared.user_data_32.clone().unwrap_or_default(),
-        ledger: bounds(shared.ledger.as_ref(), LedgerCode::new),
-        code: bounds(shared.code.as_ref(), Code::new),
+        ledger: convert_bounds(shared.ledger.as_ref(), LedgerCode::new),
+        code: convert_bounds(shared.code.as_ref(), Code::new),
         flags: with,
         flags_without: without,
         direction: page.direction(),
@@ -321,7 +321,7 @@ fn print_table(columns: &[Column], rows: Vec<Vec<String>>, next: Option<String>)
     let mut out = if rows.is_empty() {
         translate_line!("cli-search-nothing-found")
     } else {
-        print::table(columns, rows)
+        print::render_table(columns, rows)
     };
     if let Some(next) = next {
         out += &translate_line!("cli-search-next-page-after", next);

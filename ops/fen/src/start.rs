@@ -2,7 +2,7 @@
 
 use crate::connect;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::log::{self, Level};
+use crate::log::{self, LogLevel};
 use clap::{Args, ValueEnum as _};
 use fen_cluster::error::FatalError;
 use fen_cluster::{Config, Node, NodeError, TimingConfig};
@@ -52,7 +52,7 @@ pub(crate) struct Arguments {
     config: PathBuf,
     /// The log level; logs go to standard error [default: `FEN_LOG`, or info].
     #[arg(long, value_name = "LEVEL", value_enum)]
-    log: Option<Level>,
+    log: Option<LogLevel>,
     /// Log one JSON object per line.
     #[arg(long)]
     log_json: bool,
@@ -70,7 +70,7 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let from_environment = std::env::var("FEN_LOG").ok().map(|level| Level::from_str(&level, true));
+    let from_environment = std::env::var("FEN_LOG").ok().map(|level| LogLevel::from_str(&level, true));
     let level = arguments.log.map(Ok).or(from_environment).transpose();
     let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
     let config = read_config(arguments).map_err(Failure::usage)?;
@@ -78,12 +78,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         create_archive(&config)?;
     }
     #[cfg(feature = "profiling")]
-    fen_cluster::diagnostics::set_profiler(crate::profiler::profile);
+    fen_cluster::diagnostics::set_profiler(crate::profiler::capture_cpu_profile);
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
     let traces = arguments.traces.clone().or(from_environment);
     connect::block_on(async {
         let _flush_guard =
-            log::init(level.unwrap_or(Level::Info), arguments.log_json, traces.as_deref(), config.node)?;
+            log::init(level.unwrap_or(LogLevel::Info), arguments.log_json, traces.as_deref(), config.node)?;
         serve(config, arguments).await
     })
 }
@@ -108,7 +108,7 @@ fn create_archive(config: &Config) -> Result<(), Failure> {
 fn read_config(arguments: &Arguments) -> Result<Config, String> {
     let config = with_test_timing(Config::read(&arguments.config).map_err(|error| error.to_string())?);
     let Some(zone) = &arguments.zone else { return Ok(config) };
-    config.in_zone(zone).map_err(|reason| format!("--{reason}"))
+    config.with_zone(zone).map_err(|reason| format!("--{reason}"))
 }
 
 /// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of
@@ -148,7 +148,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
             // The error message already includes the remedy.
             failure
         } else {
-            failure.help("is another node using this directory or these addresses?")
+            failure.with_help("is another node using this directory or these addresses?")
         }
     })?;
     node.set_config_file(arguments.config.clone());
@@ -165,7 +165,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
     };
     let reloading = async {
         while hangups.recv().await.is_some() {
-            reload(&node, arguments);
+            reload_config(&node, arguments);
         }
     };
     let should_restart = tokio::select! {
@@ -180,7 +180,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
             return Err(if includes_remedy {
                 failure
             } else {
-                failure.help("check the disk, then restart the node; it recovers all durable data")
+                failure.with_help("check the disk, then restart the node; it recovers all durable data")
             });
         }
     };
@@ -196,10 +196,10 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
 }
 
 /// Reloads the configuration. An invalid configuration changes nothing.
-fn reload(node: &Node, arguments: &Arguments) {
+fn reload_config(node: &Node, arguments: &Arguments) {
     match read_config(arguments) {
         Ok(config) => {
-            let needs_restart = node.reload(config);
+            let needs_restart = node.reload_config(config);
             tracing::info!("configuration reloaded: certificates and client limits are applied");
             if !needs_restart.is_empty() {
                 tracing::warn!("these changes take effect after a restart: {}", needs_restart.join("; "));

@@ -77,7 +77,7 @@ enum DateBasis {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let period = period(arguments)?;
+    let period = requested_period(arguments)?;
     let direction = if arguments.newest { Direction::NewestFirst } else { Direction::OldestFirst };
     if let Some(loan) = arguments.loan {
         return loan_statement(arguments, loan, direction, json);
@@ -88,18 +88,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     // Until the ledger has a business date, dates follow the local calendar.
     let is_by_calendar = connection.day_end_status()?.business_date.is_none();
     if is_by_calendar && let Period::Booked { first, last } | Period::Valued { first, last } = period {
-        let (min, max) = calendar::timestamps(first, last);
+        let (min, max) = calendar::timestamp_range(first, last);
         request.period = Period::Stamps { min, max };
     }
     let Some((mut statement, next)) = connection.statement(request, arguments.after.clone())? else {
         return Err(Failure::rejected(translate!("cli-common-account-does-not-exist", account = account_id)));
     };
     for line in statement.lines.iter_mut().filter(|_| is_by_calendar) {
-        line.booked_on = calendar::day_of(line.transfer.timestamp);
+        line.booked_on = calendar::local_date_of(line.transfer.timestamp);
         line.value_on = line.booked_on;
     }
-    let requester_names =
-        arguments.requesters(connection.as_ref(), statement.lines.iter().map(|line| line.transfer.id))?;
+    let requester_names = arguments
+        .fetch_requesters(connection.as_ref(), statement.lines.iter().map(|line| line.transfer.id))?;
     for error in &statement.faults {
         eprintln!("fen: {error}");
     }
@@ -113,7 +113,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 impl Arguments {
     /// Returns the requester of each transfer, if `--who` was given.
-    fn requesters(
+    fn fetch_requesters(
         &self,
         connection: &dyn Connection,
         ids: impl Iterator<Item = TransferId>,
@@ -131,7 +131,7 @@ pub(crate) fn format_requester(requester: Option<&str>) -> String {
     }
 }
 
-fn period(arguments: &Arguments) -> Result<Period, Failure> {
+fn requested_period(arguments: &Arguments) -> Result<Period, Failure> {
     if arguments.from.is_none() && arguments.to.is_none() {
         return Ok(Period::All);
     }
@@ -156,9 +156,9 @@ fn format_net_balance(ledger: LedgerCode, balances: &Balances) -> String {
 
 /// Returns a short description of a transfer. For a loan posting, it includes the loan and the component that
 /// was paid.
-pub(crate) fn describe(transfer: &Transfer) -> String {
+pub(crate) fn describe_transfer(transfer: &Transfer) -> String {
     let flags = transfer.flags;
-    let term = |name: &str| fen_workflows::language::localize_term(i18n::language(), name);
+    let term = |name: &str| fen_workflows::language::localize_term(i18n::output_language(), name);
     let external =
         interbank::describe_interbank_payment(transfer).map(|(name, id)| format!("{} {id}", term(name)));
     let external = external.or_else(|| interbank::describe_card_payment(transfer).map(term));
@@ -248,7 +248,7 @@ fn loan_component(account: AccountId) -> Option<&'static str> {
 }
 
 /// Returns the counterparty's name. The counterparty of a loan posting is the bank.
-pub(crate) fn counterparty(account: AccountId) -> String {
+pub(crate) fn counterparty_name(account: AccountId) -> String {
     if fen_ledger::control_role(account).is_some() {
         return translate!("cli-statement-bank-loans");
     }
@@ -299,9 +299,11 @@ fn format_statement(
         Direction::NewestFirst => (closing, opening),
     };
     let lines = statement.lines.iter().enumerate().map(|(index, line)| {
-        let reason =
-            payment_narrative(remittances.for_line(line), line.transfer.credit_account_id == account.id);
-        let mut row = row(line, account.id, ledger, reason);
+        let reason = payment_narrative(
+            remittances.texts_for_line(line),
+            line.transfer.credit_account_id == account.id,
+        );
+        let mut row = format_statement_row(line, account.id, ledger, reason);
         row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
         row
     });
@@ -311,14 +313,19 @@ fn format_statement(
         account = print::format_id(account.id.get()),
         currency = print::currency(ledger.get())
     ) + "\n";
-    out.push_str(&print::table(&columns, rows));
+    out.push_str(&print::render_table(&columns, rows));
     if let Some(next) = next {
         out += &translate_paragraph!("cli-statement-more-after-next", next);
     }
     out
 }
 
-fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Option<String>) -> Vec<String> {
+fn format_statement_row(
+    line: &StatementLine,
+    account: AccountId,
+    ledger: LedgerCode,
+    reason: Option<String>,
+) -> Vec<String> {
     let transfer = &line.transfer;
     let reserves = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER);
     let money = print::unsigned_money(ledger.get(), transfer.amount.get());
@@ -331,13 +338,13 @@ fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Opt
         format_business_date(line.value_on),
         match reason {
             Some(reason) if fen_ledger::loan_posting(transfer).is_some() => {
-                format!("{}: {reason}", describe(transfer))
+                format!("{}: {reason}", describe_transfer(transfer))
             }
             Some(reason) => reason,
-            None => describe(transfer),
+            None => describe_transfer(transfer),
         },
         transfer_name(transfer.id),
-        counterparty(other),
+        counterparty_name(other),
         debit,
         credit,
         format_net_balance(ledger, &line.balances),
@@ -357,7 +364,7 @@ fn loan_statement(
         .ok_or_else(|| Failure::rejected(translate!("cli-common-loan-does-not-exist", loan)))?;
     let postings = connection.loan_postings(loan, direction, arguments.limit)?;
     let requester_names =
-        arguments.requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
+        arguments.fetch_requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
     if json {
         print_stdout(&(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"))?;
         return Ok(Exit::Done);
@@ -401,7 +408,7 @@ fn loan_statement(
         as_of = loan_view.as_of,
         price
     );
-    print_stdout(&(title + &print::table(&columns, rows)))?;
+    print_stdout(&(title + &print::render_table(&columns, rows)))?;
     Ok(Exit::Done)
 }
 

@@ -115,11 +115,14 @@ pub(crate) struct ReverseArguments {
 }
 
 /// Runs `fen pay`.
-pub(crate) fn pay(arguments: &PayArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_pay(arguments: &PayArguments, json: bool) -> Result<Exit, Failure> {
     let PaymentArguments { from, to, books, .. } = &arguments.payment;
     let connection = books.open()?;
-    let (id, formatted_amount, outcome) =
-        transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.to_transfer()))?;
+    let (id, formatted_amount, outcome) = submit_payment_transfer(
+        connection.as_ref(),
+        &arguments.payment,
+        |payment| Ok(payment.to_transfer()),
+    )?;
     let message = translate!(
         "cli-transfer-paid-from-to-payment",
         formatted_amount,
@@ -133,12 +136,14 @@ pub(crate) fn pay(arguments: &PayArguments, json: bool) -> Result<Exit, Failure>
 }
 
 /// Runs `fen reserve`.
-pub(crate) fn reserve(arguments: &ReserveArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_reserve(arguments: &ReserveArguments, json: bool) -> Result<Exit, Failure> {
     let PaymentArguments { from, to, books, .. } = &arguments.payment;
     let connection = books.open()?;
     let timeout = u64::from(arguments.hours.unwrap_or(0)) * 3_600;
     let (id, formatted_amount, outcome) =
-        transfer(connection.as_ref(), &arguments.payment, |payment| payment.to_pending_transfer(timeout))?;
+        submit_payment_transfer(connection.as_ref(), &arguments.payment, |payment| {
+            payment.to_pending_transfer(timeout)
+        })?;
     let name = print::format_id(id);
     let message = translate!(
         "cli-transfer-reserved-of-for",
@@ -153,7 +158,7 @@ pub(crate) fn reserve(arguments: &ReserveArguments, json: bool) -> Result<Exit, 
 }
 
 /// Submits the transfer built from a payment. Returns the payment's id, its formatted amount and the outcome.
-fn transfer(
+fn submit_payment_transfer(
     connection: &dyn Connection,
     payment: &PaymentArguments,
     build_transfer: impl Fn(&payment::PaymentOrder) -> Result<Transfer, CommandError>,
@@ -163,7 +168,7 @@ fn transfer(
     let minor = parse_amount(&payment.amount, ledger)?;
     if minor == 0 {
         return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
-            .help(text!("cli-transfer-specify-amount-greater-than-zero")));
+            .with_help(text!("cli-transfer-specify-amount-greater-than-zero")));
     }
     let id = payment.id.unwrap_or_else(new_id);
     let payment_order = payment::PaymentOrder {
@@ -180,14 +185,14 @@ fn transfer(
 }
 
 /// Looks up a reservation by id.
-fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
+fn require_reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
     let found = connection.transfer(TransferId::new(id))?;
     found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
         Failure::rejected(translate!(
             "cli-transfer-there-is-no-reservation",
             reservation = print::format_id(id)
         ))
-        .help(text!("cli-transfer-fen-search-transfers-flag-pending-lists-reservations"))
+        .with_help(text!("cli-transfer-fen-search-transfers-flag-pending-lists-reservations"))
     })
 }
 
@@ -196,9 +201,12 @@ fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failur
 const UNKNOWN_EVENT: &str = "id_must_not_be_zero";
 
 /// Runs `fen post`.
-pub(crate) fn post(arguments: &PostReservationArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_post_reservation(
+    arguments: &PostReservationArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let reserved = reservation(connection.as_ref(), arguments.reservation)?;
+    let reserved = require_reservation(connection.as_ref(), arguments.reservation)?;
     let ledger = reserved.ledger.get();
     let minor = match &arguments.amount {
         Some(text) => parse_amount(text, ledger)?,
@@ -206,7 +214,7 @@ pub(crate) fn post(arguments: &PostReservationArguments, json: bool) -> Result<E
     };
     if minor == 0 {
         return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
-            .help(text!("cli-transfer-fen-void-releases-reservation")));
+            .with_help(text!("cli-transfer-fen-void-releases-reservation")));
     }
     let (id, posting) = payment::build_post_transfer(arguments.reservation, minor);
     let outcome = require_success(order::post_transfers(connection.as_ref(), &[posting])?)?;
@@ -233,9 +241,12 @@ pub(crate) fn post(arguments: &PostReservationArguments, json: bool) -> Result<E
 }
 
 /// Runs `fen void`.
-pub(crate) fn void(arguments: &VoidReservationArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_void_reservation(
+    arguments: &VoidReservationArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let reserved = reservation(connection.as_ref(), arguments.reservation)?;
+    let reserved = require_reservation(connection.as_ref(), arguments.reservation)?;
     let (id, release) = payment::build_void_transfer(arguments.reservation);
     let outcome = require_success(order::post_transfers(connection.as_ref(), &[release])?)?;
     let formatted_amount = format_money(reserved.ledger.get(), reserved.amount.get());
@@ -249,7 +260,7 @@ pub(crate) fn void(arguments: &VoidReservationArguments, json: bool) -> Result<E
 }
 
 /// Runs `fen reverse`.
-pub(crate) fn reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let found = connection.transfer(TransferId::new(arguments.id))?;
     let name = print::format_id(arguments.id);
@@ -261,7 +272,7 @@ pub(crate) fn reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, 
                 "cli-transfer-there-is-no-payment-or-loan-event",
                 event = name
             ))
-            .help(text!("cli-transfer-fen-statement-account-and-fen-statement-loan")));
+            .with_help(text!("cli-transfer-fen-statement-account-and-fen-statement-loan")));
         }
         return print_outcome(
             &require_success(outcome)?,
@@ -272,10 +283,10 @@ pub(crate) fn reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, 
     };
     if paid.flags.contains(TransferFlags::PENDING) {
         paid = payment::find_posted_payment(connection.as_ref(), arguments.id)?.ok_or_else(|| {
-            Failure::rejected(translate!("cli-transfer-is-reservation", name)).help(translate!(
+            Failure::rejected(translate!("cli-transfer-is-reservation", name)).with_help(translate!(
                 "cli-transfer-release-it-fen-void-if-it-has",
                 name,
-                books = arguments.books.arguments()
+                books = arguments.books.to_shell_arguments()
             ))
         })?;
     }

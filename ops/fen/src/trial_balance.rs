@@ -52,7 +52,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             date_label,
             today
         ))
-        .help(translate!("cli-trial-balance-specify-date-up", today)));
+        .with_help(translate!("cli-trial-balance-specify-date-up", today)));
     }
     let lines = connection.trial_balance(as_of)?;
     let sums = report::totals_by_ledger(&lines);
@@ -60,13 +60,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         print_stdout(&(report::format_trial_balance_as_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
     } else {
-        print_stdout(&(heading(as_of, (date_label, today)) + &format_text(&lines, &sums, is_balanced)))?;
+        print_stdout(
+            &(format_heading(as_of, (date_label, today)) + &format_text(&lines, &sums, is_balanced)),
+        )?;
     }
     Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
 }
 
 /// Returns the heading with the date of the trial balance.
-fn heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
+fn format_heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
     match as_of.filter(|day| *day < today) {
         Some(day) => {
             translate_line!(
@@ -135,5 +137,5 @@ fn format_text(lines: &[TrialBalanceLine], sums: &[(u32, Total, Total)], is_bala
     } else {
         text!("cli-trial-balance-debits-do-not-equal-credits")
     };
-    format!("{}\n{summary}\n", print::table(&columns, rows))
+    format!("{}\n{summary}\n", print::render_table(&columns, rows))
 }

@@ -94,6 +94,6 @@ fn format_text(turnovers: &Turnovers) -> String {
     if turnovers.lines.is_empty() {
         translate_line!("cli-common-nothing-was-booked")
     } else {
-        print::table(&columns, rows)
+        print::render_table(&columns, rows)
     }
 }

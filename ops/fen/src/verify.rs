@@ -25,7 +25,7 @@ const PASSED_MESSAGE: &str =
     "Verification passed: every balance is the sum of its entries, debits equal credits.";
 
 /// The advice printed if errors were found.
-const ADVICE: &str =
+const FAILURE_ADVICE: &str =
     "VERIFICATION FAILED. Keep this directory as it is and restore from a backup or another replica.";
 
 /// Check the ledger: recalculate all balances, and verify every invariant and checksum.
@@ -68,11 +68,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ledger.skipped_commands().into_iter().map(skipped_command).collect();
     let report = VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
     print_stdout(&if json {
-        report.json(&[])?
+        report.to_json(&[])?
     } else {
-        report.to_text(&data.display().to_string(), ADVICE)
+        report.to_text(&data.display().to_string(), FAILURE_ADVICE)
     })?;
-    Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
+    Ok(if report.has_passed() { Exit::Done } else { Exit::Rejected })
 }
 
 /// Describes a log entry that was rejected because it is not a valid command.
@@ -170,14 +170,14 @@ struct LedgerJson {
 
 impl VerifyReport<'_> {
     /// Returns whether verification passed.
-    pub(crate) fn passed(&self) -> bool {
+    pub(crate) fn has_passed(&self) -> bool {
         let balanced = |totals: &fen_ledger::LedgerTotals| {
             totals.debits_posted == totals.credits_posted && totals.debits_pending == totals.credits_pending
         };
         self.audit.faults.is_empty() && self.audit.ledgers.values().all(balanced)
     }
 
-    fn json(&self, findings: &[Finding]) -> Result<String, Failure> {
+    fn to_json(&self, findings: &[Finding]) -> Result<String, Failure> {
         let audit = self.audit;
         let ledgers = audit.ledgers.iter().map(|(ledger, totals)| LedgerJson {
             ledger: *ledger,
@@ -188,7 +188,7 @@ impl VerifyReport<'_> {
             credits_pending: totals.credits_pending.to_string(),
         });
         let report = VerifyReportJson {
-            verified: self.passed(),
+            verified: self.has_passed(),
             accounts: audit.accounts,
             transfers: audit.transfers,
             burned_ids: audit.burned_ids,
@@ -237,7 +237,7 @@ impl VerifyReport<'_> {
             out.push('\n');
         }
         out.push('\n');
-        out.push_str(if self.passed() { PASSED_MESSAGE } else { advice });
+        out.push_str(if self.has_passed() { PASSED_MESSAGE } else { advice });
         out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.seconds)
     }
 
@@ -264,6 +264,6 @@ impl VerifyReport<'_> {
                 money(totals.credits_pending),
             ]
         });
-        print::table(&columns, rows)
+        print::render_table(&columns, rows)
     }
 }

@@ -3,7 +3,7 @@
 //! amount or a payment to a different payee.
 
 use crate::fen::{code, run, stderr_text, stdout_text, text};
-use fen_accounting::rates::Rates;
+use fen_accounting::rates::ExchangeRates;
 use fen_connection::Connection;
 use fen_credit::Model;
 use fen_ledger::{Ledger, Timestamp};
@@ -249,7 +249,7 @@ fn resaved_payment_files_pay_the_same() {
 fn resaved_rates_and_features_parse_identically() {
     let (clean, yuan) = (sample("gl/rates.csv"), Currency::from_code("CNY").unwrap());
     compare("rates.csv", &clean, Sheet::read(&clean).variants(), |bytes| {
-        Rates::parse(yuan, bytes).map_err(|errors| errors.join("\n"))
+        ExchangeRates::parse(yuan, bytes).map_err(|errors| errors.join("\n"))
     });
     let directory = tempfile::tempdir().unwrap();
     let (file, model) = (directory.path().join("features.csv"), examples().join("decisions/berka/risk.txt"));
@@ -318,7 +318,7 @@ fn resaved_settings_parse_identically() {
         let clean = sample(name);
         compare(name, &clean, text_variants(std::str::from_utf8(&clean).unwrap()), |bytes| {
             Model::read(bytes)
-                .map(|model| format!("{:?} {}", model.features(), model.trees()))
+                .map(|model| format!("{:?} {}", model.features(), model.tree_count()))
                 .map_err(|error| error.to_string())
         });
     }

@@ -48,9 +48,9 @@ async fn assert_intact(nodes: &Nodes, endpoint: &str, expected: &str) {
 
 /// Returns whether the checkpoint of a stopped node's first shard lists retired records.
 fn has_retired(nodes: &Nodes, node: u64) -> bool {
-    let disk = Arc::new(RealDisk::shared(&nodes.directory().join(format!("node-{node}"))));
+    let disk = Arc::new(RealDisk::for_shared_directory(&nodes.directory().join(format!("node-{node}"))));
     let store = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap().open_checkpoint_store().unwrap();
-    store.hold().pages().any(|(page, _)| page.table == Table::Retirement.number())
+    store.hold_current().pages().any(|(page, _)| page.table == Table::Retirement.number())
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,7 +7,7 @@ mod metrics;
 mod pages;
 mod payments;
 
-use crate::cards::{ApiRequest, Cards};
+use crate::cards::{ApiRequest, CardService};
 use crate::config::{ApiRole, ApiUser};
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
@@ -38,7 +38,7 @@ const SECURITY_HEADERS: [(header::HeaderName, &str); 3] = [
 /// The services behind the listener once this instance is active.
 pub(crate) struct ActiveServices {
     pub(crate) engine: Arc<PaymentEngine>,
-    pub(crate) cards: Option<Cards>,
+    pub(crate) cards: Option<CardService>,
 }
 
 /// The state of the listener.
@@ -69,65 +69,68 @@ async fn read_body(body: Body, bytes_max: usize) -> Result<Bytes, InterbankError
     axum::body::to_bytes(body, bytes_max).await.map_err(|error| InterbankError::invalid("body", error))
 }
 
-fn response(status: u16, content_type: &'static str, body: impl Into<Body>) -> Response {
+fn build_response(status: u16, content_type: &'static str, body: impl Into<Body>) -> Response {
     let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     (status, [(header::CONTENT_TYPE, content_type)], body.into()).into_response()
 }
 
 fn json_response(status: u16, value: &Value) -> Response {
-    response(status, "application/json", serde_json::to_vec(value).unwrap_or_default())
+    build_response(status, "application/json", serde_json::to_vec(value).unwrap_or_default())
 }
 
 fn error_json(error: &InterbankError) -> Value {
-    json!({"error": {"code": error.code().1, "message": error.to_string()}})
+    json!({"error": {"code": error.http_status_and_code().1, "message": error.to_string()}})
 }
 
 fn no_route() -> InterbankError {
     InterbankError::NotFound("there is no such route".to_owned())
 }
 
-fn authorization(parts: &Parts) -> &str {
+fn authorization_header(parts: &Parts) -> &str {
     parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 impl InterbankApi {
-    pub(crate) fn router(self: Arc<Self>) -> Router {
+    pub(crate) fn into_router(self: Arc<Self>) -> Router {
         Router::new().fallback(move |request: Request| async move {
             // A request runs to its end even if the client disconnects.
-            let task = tokio::spawn(async move { self.respond(request).await });
+            let task = tokio::spawn(async move { self.handle_request(request).await });
             task.await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
         })
     }
 
-    pub(crate) async fn respond(&self, request: Request) -> Response {
+    pub(crate) async fn handle_request(&self, request: Request) -> Response {
         let (parts, body) = request.into_parts();
         let result = match parts.uri.path() {
-            "/ready" => self.services().map(|_| response(200, "text/plain", "ready\n")),
+            "/ready" => self.active_services().map(|_| build_response(200, "text/plain", "ready\n")),
             "/metrics" => self
-                .status()
-                .map(|status| response(200, "text/plain; version=0.0.4", metrics::render(&status))),
-            path if path.starts_with("/v1/") => Box::pin(self.call(&parts, body)).await,
-            _ => Ok(Box::pin(pages::respond(self, &parts, body)).await),
+                .status_json()
+                .map(|status| build_response(200, "text/plain; version=0.0.4", metrics::render(&status))),
+            path if path.starts_with("/v1/") => Box::pin(self.handle_api_call(&parts, body)).await,
+            _ => Ok(Box::pin(pages::handle_page_request(self, &parts, body)).await),
         };
-        let mut response = result.unwrap_or_else(|error| json_response(error.code().0, &error_json(&error)));
+        let mut response =
+            result.unwrap_or_else(|error| json_response(error.http_status_and_code().0, &error_json(&error)));
         for (name, value) in SECURITY_HEADERS {
             response.headers_mut().insert(name, HeaderValue::from_static(value));
         }
         response
     }
 
-    fn services(&self) -> Result<&Arc<ActiveServices>, InterbankError> {
+    fn active_services(&self) -> Result<&Arc<ActiveServices>, InterbankError> {
         self.active
             .get()
             .ok_or_else(|| InterbankError::Unavailable("this instance is starting or on standby".to_owned()))
     }
 
-    fn status(&self) -> Result<Value, InterbankError> {
-        self.active.get().map_or_else(|| Ok(json!({"active": false})), |services| services.engine.status())
+    fn status_json(&self) -> Result<Value, InterbankError> {
+        self.active
+            .get()
+            .map_or_else(|| Ok(json!({"active": false})), |services| services.engine.status_json())
     }
 
-    async fn call(&self, parts: &Parts, body: Body) -> Result<Response, InterbankError> {
-        let caller = ApiCaller::bearer(&self.users, authorization(parts))?;
+    async fn handle_api_call(&self, parts: &Parts, body: Body) -> Result<Response, InterbankError> {
+        let caller = ApiCaller::authenticate_bearer(&self.users, authorization_header(parts))?;
         let segments: Vec<&str> = parts.uri.path().split('/').skip(2).collect();
         let (role, is_delegated) = match (parts.method.as_str(), &segments[..]) {
             (_, ["screening", ..]) => (ApiRole::Compliance, true),
@@ -139,15 +142,22 @@ impl InterbankApi {
             ("GET", _) => (ApiRole::Viewer, false),
             _ => (ApiRole::Payments, false),
         };
-        caller.require(role)?;
+        caller.require_role(role)?;
         if segments == ["status"] {
-            return Ok(json_response(200, &self.status()?));
+            return Ok(json_response(200, &self.status_json()?));
         }
-        let services = self.services()?;
+        let services = self.active_services()?;
         let is_file = matches!(segments[..], ["files"] | ["screening", "lists", ..]);
         let body = read_body(body, if is_file { FILE_BYTES_MAX } else { BODY_BYTES_MAX }).await?;
         if !is_delegated {
-            return payments::call(&services.engine, parts, &segments, body, caller.name()).await;
+            return payments::handle_payments_request(
+                &services.engine,
+                parts,
+                &segments,
+                body,
+                caller.name(),
+            )
+            .await;
         }
         let (services, method, uri) = (services.clone(), parts.method.clone(), parts.uri.clone());
         let caller = caller.name().to_owned();
@@ -155,9 +165,12 @@ impl InterbankApi {
             let path = uri.path_and_query().map_or("", axum::http::uri::PathAndQuery::as_str);
             let request = ApiRequest { method: method.as_str(), path, body: &body, caller: &caller };
             let (table, result) = if path.starts_with("/v1/cards") {
-                ("cards", services.cards.as_ref().map(|cards| cards.handle(&request)))
+                ("cards", services.cards.as_ref().map(|cards| cards.handle_request(&request)))
             } else {
-                ("screening", services.engine.screening.as_ref().map(|screening| screening.handle(&request)))
+                (
+                    "screening",
+                    services.engine.screening.as_ref().map(|screening| screening.handle_request(&request)),
+                )
             };
             let missing = || InterbankError::NotFound(format!("the configuration has no table [{table}]"));
             result.ok_or_else(missing)?.ok_or_else(no_route)

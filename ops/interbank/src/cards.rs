@@ -39,7 +39,7 @@ use fen_connection::Connection;
 use fen_terms::Currency;
 use history::TransactionHistory;
 use message::{MessageRequest, format_amount};
-use registry::{BankAccounts, Card, CardRegistry};
+use registry::{BankAccounts, CardRegistry, CardState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -47,7 +47,7 @@ use token::{CardToken, check_identifier, looks_like_card_number};
 use transaction::{CardStep, CardTransaction};
 
 /// The card API. Any number of instances can serve the same cards.
-pub struct Cards {
+pub struct CardService {
     config: CardsConfig,
     registry: CardRegistry,
 }
@@ -62,7 +62,7 @@ struct IssueRequest {
 
 /// Parses a body. A parser's error quotes the offending value, so it is withheld if that may be a card number.
 fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Result<T, ApiError> {
-    request.json().map_err(|error| {
+    request.parse_json_body().map_err(|error| {
         if error.to_string().split(['`', '"']).any(looks_like_card_number) {
             ApiError::Invalid("the body is invalid, and seems to contain a card number".to_owned())
         } else {
@@ -95,30 +95,30 @@ fn describe_step(step: &CardStep, currency: Currency) -> Value {
     json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline})
 }
 
-impl Cards {
+impl CardService {
     /// Creates the API. This does not contact the ledger.
     pub(crate) fn new(config: &CardsConfig, ledger: Arc<dyn RecordLedger>) -> Self {
         Self { config: config.clone(), registry: CardRegistry::new(ledger) }
     }
 
     /// Serves a request, and returns the HTTP status and body. Returns `None` if the path is not under `/v1/cards`.
-    pub fn handle(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
-        let segments = request.segments();
+    pub fn handle_request(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
+        let segments = request.path_segments();
         let route = segments.strip_prefix(&["v1", "cards"])?;
-        Some(self.route(request, route).map_or_else(|error| error.to_response(), |body| (200, body)))
+        Some(self.route_request(request, route).map_or_else(|error| error.to_response(), |body| (200, body)))
     }
 
-    fn route(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
+    fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
         let card = match (request.method, route) {
             ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
             ("GET", [card, "transactions", id]) => return self.show_transaction(CardToken::parse(card)?, id),
-            ("POST", []) => self.issue(&parse_body(request)?)?,
+            ("POST", []) => self.issue_card(&parse_body(request)?)?,
             ("GET", [card]) => self.registry.load(CardToken::parse(card)?)?,
             ("POST", [card, "block"]) => self.registry.set_blocked(CardToken::parse(card)?, true)?,
             ("POST", [card, "unblock"]) => self.registry.set_blocked(CardToken::parse(card)?, false)?,
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         };
-        let accounts = BankAccounts::of(card.currency);
+        let accounts = BankAccounts::for_currency(card.currency);
         let programme = (card.programme != ProgrammeId::default())
             .then(|| self.config.programme_name(card.programme).unwrap_or("(not configured)"));
         Ok(json!({
@@ -131,21 +131,21 @@ impl Cards {
         }))
     }
 
-    fn issue(&self, request: &IssueRequest) -> Result<Card, ApiError> {
+    fn issue_card(&self, request: &IssueRequest) -> Result<CardState, ApiError> {
         let token = CardToken::parse(&request.card)?;
         let account: AccountId = request
             .account
             .parse()
             .map_err(|_| ApiError::Invalid("account must be an account id".to_owned()))?;
-        let programme = request.programme.as_deref().map(ProgrammeId::of);
+        let programme = request.programme.as_deref().map(ProgrammeId::from_name);
         if programme.is_some_and(|programme| self.config.programme_name(programme).is_none()) {
             return Err(ApiError::Invalid("the programme is not configured".to_owned()));
         }
-        self.registry.issue(token, account, programme.unwrap_or_default())
+        self.registry.register_card(token, account, programme.unwrap_or_default())
     }
 
     fn execute(&self, request: &MessageRequest) -> Result<Value, ApiError> {
-        let card = self.registry.load(request.token()?)?;
+        let card = self.registry.load(request.parse_card_token()?)?;
         let message = request.validate(card.currency)?;
         let mut history = TransactionHistory::load(&*self.registry.ledger, card, request.transaction())?;
         let ((step, state), is_duplicate) = history.execute(message, &self.config)?;
@@ -161,11 +161,11 @@ impl Cards {
         if history.entries.is_empty() {
             return Err(ApiError::NotFound("the card has no such transaction".to_owned()));
         }
-        let mut state = history.state();
+        let mut state = history.current_state();
         if state.reserved > 0 {
             // A timeout gets a step only when the next message arrives.
             let ledger: &dyn Connection = &*self.registry.ledger;
-            let pendings = ledger.position(card.account)?.map(|position| position.pendings);
+            let pendings = ledger.account_position(card.account)?.map(|position| position.pendings);
             if !pendings.iter().flatten().any(|pending| pending.id == history.reservation) {
                 (state.reserved, state.is_closed) = (0, true);
             }
@@ -179,7 +179,7 @@ impl Cards {
 }
 
 /// Returns the method, path and body of the request for a command. A card number is rejected before it is sent.
-pub fn request(command: &CardCommand) -> Result<(&'static str, String, Vec<u8>), String> {
+pub fn build_card_request(command: &CardCommand) -> Result<(&'static str, String, Vec<u8>), String> {
     let (CardCommand::Issue { card, .. }
     | CardCommand::Block { card }
     | CardCommand::Unblock { card }

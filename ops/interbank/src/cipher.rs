@@ -30,13 +30,13 @@ pub(crate) struct StateCipher {
     nonces_used: AtomicU64,
 }
 
-fn random<const N: usize>() -> io::Result<[u8; N]> {
+fn random_bytes<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     SystemRandom::new().fill(&mut bytes).map_err(|_| io::Error::other("cannot generate random numbers"))?;
     Ok(bytes)
 }
 
-fn invalid(message: impl Into<String>) -> io::Error {
+fn invalid_data_error(message: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message.into())
 }
 
@@ -55,22 +55,25 @@ impl StateCipher {
     pub(crate) fn open(directory: &Path, keys: Option<&Keys>, may_create: bool) -> io::Result<Self> {
         let (secret, is_current) = match (fs::read(directory.join("key")), keys) {
             (Ok(stored), None) if is_sealed(&stored) => {
-                return Err(invalid("it is encrypted; set `key` or `key_command`"));
+                return Err(invalid_data_error("it is encrypted; set `key` or `key_command`"));
             }
             (Ok(stored), Some(keys)) if is_sealed(&stored) => {
                 let is_current = keys.is_newest(&stored);
-                (keys.open(KEY_NAME, stored).map_err(invalid)?, is_current)
+                (keys.open(KEY_NAME, stored).map_err(invalid_data_error)?, is_current)
             }
             (Ok(stored), _) => (stored, keys.is_none()),
             (Err(error), _) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            (Err(_), _) if may_create => (random::<32>()?.to_vec(), false),
-            (Err(_), _) => return Err(invalid("the file `key` is missing; restore it from a backup")),
+            (Err(_), _) if may_create => (random_bytes::<32>()?.to_vec(), false),
+            (Err(_), _) => {
+                return Err(invalid_data_error("the file `key` is missing; restore it from a backup"));
+            }
         };
-        let key = UnboundKey::new(&AES_256_GCM, &secret).map_err(|_| invalid("the file `key` is corrupt"))?;
+        let key = UnboundKey::new(&AES_256_GCM, &secret)
+            .map_err(|_| invalid_data_error("the file `key` is corrupt"))?;
         if !is_current {
             store_key(directory, &secret, keys)?;
         }
-        let first_nonce = u128::from_le_bytes(random()?);
+        let first_nonce = u128::from_le_bytes(random_bytes()?);
         Ok(Self { key: LessSafeKey::new(key), first_nonce, nonces_used: AtomicU64::new(0) })
     }
 
@@ -89,7 +92,8 @@ impl StateCipher {
 
     /// Decrypts a record that was stored under `name`.
     pub(crate) fn decrypt(&self, name: &[u8], mut record: Vec<u8>) -> io::Result<Vec<u8>> {
-        let corrupt = || invalid("a record is corrupt, or the file `key` belongs to another directory");
+        let corrupt =
+            || invalid_data_error("a record is corrupt, or the file `key` belongs to another directory");
         let nonce = Nonce::assume_unique_for_key(*record.first_chunk().ok_or_else(corrupt)?);
         let plaintext = self.key.open_within(nonce, Aad::from(name), &mut record, NONCE_LEN..);
         let length = plaintext.map_err(|_| corrupt())?.len();

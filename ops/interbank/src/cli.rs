@@ -82,7 +82,7 @@ async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
     let Some(task) = &program.arguments.task else {
         return service::run(config).await.map(|()| (Vec::new(), 0));
     };
-    let body = send(&config, program.token.as_deref(), request(task)?).await?;
+    let body = send(&config, program.token.as_deref(), build_service_call(task)?).await?;
     if matches!(task, InterbankTask::Message { hash: Some(_) }) {
         return Ok((body.to_vec(), 0));
     }
@@ -93,7 +93,7 @@ async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
     } else {
         0
     };
-    let text = if program.json { format!("{value}\n") } else { output::format(&value) };
+    let text = if program.json { format!("{value}\n") } else { output::format_response(&value) };
     Ok((text.into_bytes(), exit_code))
 }
 
@@ -105,12 +105,12 @@ fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Resu
     SystemRandom::new()
         .fill(&mut secret)
         .map_err(|error| InterbankError::unavailable("random numbers", error))?;
-    let token = ids::hex(&secret);
+    let token = ids::encode_hex(&secret);
     let written = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
     written
         .and_then(|mut out| writeln!(out, "{token}"))
         .map_err(|error| InterbankError::invalid(file.display(), error))?;
-    let (name, hash, roles) = (json!(name), json!(ids::hash(token.as_bytes())), json!(roles));
+    let (name, hash, roles) = (json!(name), json!(ids::sha256_hex(token.as_bytes())), json!(roles));
     Ok(if as_json {
         format!("{}\n", json!({"name": name, "token_sha256": hash, "roles": roles}))
     } else {
@@ -119,7 +119,7 @@ fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Resu
 }
 
 /// Escapes a segment of a path or a value of a query string.
-fn escape(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     text.bytes().fold(String::new(), |mut escaped, byte| {
         let _infallible = write!(escaped, "%{byte:02X}");
         escaped
@@ -135,11 +135,11 @@ fn order_json(order: &InterbankOrder) -> Value {
     })
 }
 
-fn request(task: &InterbankTask) -> Result<ServiceCall, InterbankError> {
+fn build_service_call(task: &InterbankTask) -> Result<ServiceCall, InterbankError> {
     use InterbankTask as T;
     let get = |path: &str| ("GET", format!("/v1/{path}"), Vec::new());
     let operation = |payment: &str, name: &str, body: Value| {
-        ("POST", format!("/v1/payments/{}/{name}", escape(payment)), body.to_string().into_bytes())
+        ("POST", format!("/v1/payments/{}/{name}", percent_encode(payment)), body.to_string().into_bytes())
     };
     Ok(match task {
         T::Status | T::User { .. } => get("status"),
@@ -148,10 +148,10 @@ fn request(task: &InterbankTask) -> Result<ServiceCall, InterbankError> {
             let content = fs::read(file).map_err(|error| InterbankError::invalid(file.display(), error))?;
             ("POST", "/v1/files".to_owned(), content)
         }
-        T::Show { payment } => get(&format!("payments/{}", escape(payment))),
+        T::Show { payment } => get(&format!("payments/{}", percent_encode(payment))),
         T::List { list, limit, after } => get(&format!(
             "payments?list={list}&limit={limit}&after={}",
-            escape(after.as_deref().unwrap_or_default())
+            percent_encode(after.as_deref().unwrap_or_default())
         )),
         T::Approve { payment } => operation(payment, "approve", json!({})),
         T::Cancel { payment } => operation(payment, "cancel", json!({})),
@@ -173,8 +173,10 @@ fn request(task: &InterbankTask) -> Result<ServiceCall, InterbankError> {
         T::Message { hash: Some(_) } => {
             return Err(InterbankError::invalid("hash", "expected 64 hexadecimal digits"));
         }
-        T::Screening(action) => screening::request(action).map_err(InterbankError::Invalid)?,
-        T::Card(command) => cards::request(command).map_err(InterbankError::Invalid)?,
+        T::Screening(action) => {
+            screening::build_screening_request(action).map_err(InterbankError::Invalid)?
+        }
+        T::Card(command) => cards::build_card_request(command).map_err(InterbankError::Invalid)?,
     })
 }
 

@@ -177,7 +177,7 @@ impl InterbankConfig {
     }
 
     /// Loads the bank's keys for the state directory, if there are any.
-    pub(crate) fn keys(&self) -> Result<Option<Keys>, InterbankError> {
+    pub(crate) fn load_keys(&self) -> Result<Option<Keys>, InterbankError> {
         let keys = match (&self.key, &self.key_command) {
             (None, None) => return Ok(None),
             (Some(file), None) => Keys::from_file(file),
@@ -188,7 +188,7 @@ impl InterbankConfig {
     }
 
     /// Loads the scheme's profile and converts the settings that depend on it.
-    pub(crate) fn rules(&self) -> Result<PaymentRules, InterbankError> {
+    pub(crate) fn load_payment_rules(&self) -> Result<PaymentRules, InterbankError> {
         let profile =
             Profile::load(&self.scheme).map_err(|error| InterbankError::invalid("scheme", error))?;
         let currency = Currency::from_code(&profile.currency)
@@ -244,7 +244,7 @@ pub(crate) fn bank_key(id: &str) -> &str {
 impl PaymentRules {
     /// Returns the ledger account for an account number of this bank. The settlement account and the account
     /// for payments in doubt have no number.
-    pub(crate) fn account(&self, number: &str) -> Option<AccountId> {
+    pub(crate) fn resolve_account_number(&self, number: &str) -> Option<AccountId> {
         let id = match values::iban_account(number) {
             Ok(derived) => {
                 let code = self.iban_bank_code.as_deref();
@@ -261,7 +261,7 @@ impl PaymentRules {
     }
 
     /// Formats a signed amount of the scheme's currency as a plain decimal.
-    pub(crate) fn decimal(&self, minor: i128) -> String {
+    pub(crate) fn format_amount(&self, minor: i128) -> String {
         let sign = if minor < 0 { "-" } else { "" };
         format!("{sign}{}", values::format_decimal(minor.unsigned_abs(), self.currency.decimals()))
     }

@@ -28,13 +28,13 @@ use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, reason};
 use crate::ledger::{PostingResult, SchemeLedger};
-use crate::machine::{PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PhaseMessage, step};
+use crate::machine::{PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PhaseMessage, next_state};
 use crate::payment::{PaymentReason, PaymentRecord, now_ms};
 use crate::position::PositionLimit;
 use crate::scheme;
-use crate::screening::{PaymentParties, Screening, Verdict};
-use crate::store::{PaymentStore, StoreTable, StoreWrite, locked};
-use crate::watchlist::{Watchlist, WorkList};
+use crate::screening::{PaymentParties, ScreeningService, ScreeningVerdict};
+use crate::store::{PaymentStore, StoreTable, StoreWrite, lock_ignoring_poison};
+use crate::watchlist::{PaymentWatchlist, WorkList};
 use bytes::Bytes;
 use fen_book::AccountId;
 use std::collections::HashMap;
@@ -74,10 +74,10 @@ type PaymentLocks = Mutex<HashMap<PaymentId, Arc<tokio::sync::Mutex<()>>>>;
 pub(crate) struct PaymentEngine {
     pub(crate) rules: Arc<PaymentRules>,
     pub(crate) store: PaymentStore,
-    pub(crate) screening: Option<Arc<Screening>>,
+    pub(crate) screening: Option<Arc<ScreeningService>>,
     ledger: SchemeLedger,
     position: PositionLimit,
-    watchlist: Mutex<Watchlist>,
+    watchlist: Mutex<PaymentWatchlist>,
     locks: PaymentLocks,
     /// Shared from a posting until its state is stored, and exclusive while the position is reconciled.
     postings: RwLock<()>,
@@ -96,7 +96,7 @@ struct PaymentLock<'a> {
 
 impl Drop for PaymentLock<'_> {
     fn drop(&mut self) {
-        let mut locks = locked(self.locks);
+        let mut locks = lock_ignoring_poison(self.locks);
         self.guard = None;
         if locks.get(&self.id).is_some_and(|lock| Arc::strong_count(lock) == 1) {
             locks.remove(&self.id);
@@ -119,13 +119,13 @@ struct PaymentEdit<'a> {
 }
 
 impl<'a> PaymentLock<'a> {
-    fn edit(self, payment: PaymentRecord) -> PaymentEdit<'a> {
+    fn into_edit(self, payment: PaymentRecord) -> PaymentEdit<'a> {
         PaymentEdit { payment, staged: StagedChanges::default(), _lock: self }
     }
 }
 
 /// Runs the work concurrently, and returns the results in order.
-pub(crate) async fn run_all<T>(mut work: Vec<EngineWork<'_, T>>) -> Vec<Result<T, InterbankError>> {
+pub(crate) async fn run_concurrently<T>(mut work: Vec<EngineWork<'_, T>>) -> Vec<Result<T, InterbankError>> {
     let mut results = Vec::with_capacity(work.len());
     while !work.is_empty() {
         let chunk: Vec<_> = work.drain(..work.len().min(CONCURRENT_ITEMS_MAX)).collect();
@@ -138,7 +138,7 @@ fn encode(payment: &PaymentRecord) -> Result<StoreWrite, InterbankError> {
     let mut bytes = Vec::with_capacity(2 << 10);
     serde_json::to_writer(&mut bytes, payment)
         .map_err(|error| InterbankError::unavailable(payment.id, error))?;
-    Ok(StoreTable::Payments.put(&payment.id.bytes(), bytes))
+    Ok(StoreTable::Payments.put_write(&payment.id.to_bytes(), bytes))
 }
 
 impl PaymentEngine {
@@ -147,7 +147,7 @@ impl PaymentEngine {
         rules: Arc<PaymentRules>,
         store: PaymentStore,
         ledger: SchemeLedger,
-        screening: Option<Arc<Screening>>,
+        screening: Option<Arc<ScreeningService>>,
     ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<OutboundMessage>), InterbankError> {
         let (outbox, messages) = mpsc::unbounded_channel();
         let engine = Arc::new(Self {
@@ -167,16 +167,16 @@ impl PaymentEngine {
         for id in
             engine.store.all_keys(StoreTable::Watched)?.iter().filter_map(|key| PaymentId::from_key(key))
         {
-            let payment = engine.require(id)?;
+            let payment = engine.require_payment(id)?;
             if payment.state.phase == PaymentPhase::Reserving {
-                engine.position.resume(id, payment.terms.amount);
+                engine.position.restore_admission(id, payment.terms.amount);
             }
-            locked(&engine.watchlist).update(&payment, Some(0));
+            lock_ignoring_poison(&engine.watchlist).update(&payment, Some(0));
         }
         // An outage must not end the service. Without a reading, each order reads the position itself.
         let _unavailable = engine.position.read(&engine.ledger).await;
         for message in engine.stored_messages(StoreTable::Outbox)? {
-            engine.queue(message);
+            engine.enqueue_message(message);
         }
         for OutboundMessage { hash, bytes } in engine.stored_messages(StoreTable::Inbox)? {
             engine.spawn_processing(hash, bytes, None);
@@ -187,38 +187,38 @@ impl PaymentEngine {
     fn stored_messages(&self, queue: StoreTable) -> Result<Vec<OutboundMessage>, InterbankError> {
         let read = |key: Vec<u8>| {
             let hash = String::from_utf8_lossy(&key).into_owned();
-            Ok(OutboundMessage { bytes: self.message(&hash)?.into(), hash })
+            Ok(OutboundMessage { bytes: self.load_message(&hash)?.into(), hash })
         };
         self.store.all_keys(queue)?.into_iter().map(read).collect()
     }
 
     /// Returns a stored message.
-    pub(crate) fn message(&self, hash: &str) -> Result<Vec<u8>, InterbankError> {
+    pub(crate) fn load_message(&self, hash: &str) -> Result<Vec<u8>, InterbankError> {
         let bytes = self.store.get(StoreTable::Messages, hash.as_bytes())?;
         bytes.ok_or_else(|| InterbankError::NotFound(format!("there is no message {hash}")))
     }
 
     fn load(&self, id: PaymentId) -> Result<Option<PaymentRecord>, InterbankError> {
-        let bytes = self.store.get(StoreTable::Payments, &id.bytes())?;
+        let bytes = self.store.get(StoreTable::Payments, &id.to_bytes())?;
         let Some(bytes) = bytes else { return Ok(None) };
         // Validating the whole text at once is faster than validating each string.
         let text = String::from_utf8(bytes).map_err(|error| InterbankError::unavailable(id, error))?;
         serde_json::from_str(&text).map_err(|error| InterbankError::unavailable(id, error))
     }
 
-    fn require(&self, id: PaymentId) -> Result<PaymentRecord, InterbankError> {
+    fn require_payment(&self, id: PaymentId) -> Result<PaymentRecord, InterbankError> {
         self.load(id)?.ok_or_else(|| InterbankError::NotFound(format!("there is no payment {id}")))
     }
 
-    async fn lock(&self, id: PaymentId) -> PaymentLock<'_> {
-        let lock = locked(&self.locks).entry(id).or_default().clone();
+    async fn lock_payment(&self, id: PaymentId) -> PaymentLock<'_> {
+        let lock = lock_ignoring_poison(&self.locks).entry(id).or_default().clone();
         PaymentLock { locks: &self.locks, id, guard: Some(lock.lock_owned().await) }
     }
 
     /// Locks a payment and completes its action, so that it can take an event.
     fn open(&self, id: PaymentId) -> EngineWork<'_, PaymentEdit<'_>> {
         Box::pin(async move {
-            let mut edit = self.lock(id).await.edit(self.require(id)?);
+            let mut edit = self.lock_payment(id).await.into_edit(self.require_payment(id)?);
             self.run(&mut edit).await?;
             Ok(edit)
         })
@@ -227,16 +227,16 @@ impl PaymentEngine {
     /// Applies an event, and returns whether it changed the state.
     fn apply(&self, edit: &mut PaymentEdit<'_>, event: PaymentEvent) -> bool {
         let before = edit.payment.state;
-        let Some(state) = step(before, event) else { return false };
+        let Some(state) = next_state(before, event) else { return false };
         let payment = &mut edit.payment;
         (payment.state, payment.changed_ms) = (state, now_ms());
         if state.has_moved() && !before.has_moved() {
-            edit.staged.writes.push(StoreTable::Unreconciled.put(&payment.id.bytes(), Vec::new()));
+            edit.staged.writes.push(StoreTable::Unreconciled.put_write(&payment.id.to_bytes(), Vec::new()));
         }
         let Some(message) = state.message_to_send() else { return true };
         payment.sent_ms = payment.changed_ms;
         if message != PhaseMessage::Payment {
-            self.answer(edit);
+            self.stage_status_response(edit);
         } else if let Err(error) = self.send_payment(edit) {
             edit.payment.state = before;
             edit.payment.reason = Some(PaymentReason::new(reason::INVALID_FORMAT, error.to_string()));
@@ -256,70 +256,73 @@ impl PaymentEngine {
     async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged));
         staged.writes.push(encode(payment)?);
-        match (locked(&self.watchlist).contains(payment.id), WorkList::any_contains(payment)) {
-            (false, true) => staged.writes.push(StoreTable::Watched.put(&payment.id.bytes(), Vec::new())),
-            (true, false) => staged.writes.push(StoreTable::Watched.delete(&payment.id.bytes())),
+        match (lock_ignoring_poison(&self.watchlist).contains(payment.id), WorkList::any_contains(payment)) {
+            (false, true) => {
+                staged.writes.push(StoreTable::Watched.put_write(&payment.id.to_bytes(), Vec::new()))
+            }
+            (true, false) => staged.writes.push(StoreTable::Watched.delete(&payment.id.to_bytes())),
             (true, true) | (false, false) => {}
         }
         self.flush(staged).await?;
-        self.watch(payment);
+        self.update_watchlist(payment);
         Ok(())
     }
 
-    fn watch(&self, payment: &PaymentRecord) {
+    fn update_watchlist(&self, payment: &PaymentRecord) {
         let due_ms = self.next_timer(payment);
-        let mut watchlist = locked(&self.watchlist);
+        let mut watchlist = lock_ignoring_poison(&self.watchlist);
         watchlist.update(payment, due_ms);
         if let Some(original) = payment.follow_up.original.filter(|_| payment.state.is_final()) {
-            watchlist.schedule(original, Some(0));
+            watchlist.set_timer(original, Some(0));
         }
     }
 
     /// Makes the changes durable, and then releases their messages.
     async fn flush(&self, staged: StagedChanges) -> Result<(), InterbankError> {
-        self.store.commit(staged.writes).durable().await?;
+        self.store.commit(staged.writes).wait_until_durable().await?;
         for message in staged.messages {
-            self.queue(message);
+            self.enqueue_message(message);
         }
         Ok(())
     }
 
-    fn queue(&self, message: OutboundMessage) {
+    fn enqueue_message(&self, message: OutboundMessage) {
         self.counters.outbox.fetch_add(1, Ordering::Relaxed);
         // Without a transport, the program is stopping, and the message stays in the store.
         let _stopping = self.outbox.send(message);
     }
 
     /// Records that the clearing house has a message.
-    pub(crate) fn delivered(&self, message: &OutboundMessage) {
+    pub(crate) fn mark_delivered(&self, message: &OutboundMessage) {
         // If this commit is lost, the message is delivered again.
         self.store.commit(vec![StoreTable::Outbox.delete(message.hash.as_bytes())]);
         self.counters.outbox.fetch_sub(1, Ordering::Relaxed);
         self.counters.sent.fetch_add(1, Ordering::Relaxed);
-        *locked(&self.transport_error) = None;
+        *lock_ignoring_poison(&self.transport_error) = None;
     }
 
     /// Records that a delivery failed and will be retried.
     pub(crate) fn delivery_failed(&self, error: &str) {
-        if locked(&self.transport_error).replace(error.to_owned()).is_none() {
+        if lock_ignoring_poison(&self.transport_error).replace(error.to_owned()).is_none() {
             tracing::warn!(error, "cannot deliver to the clearing house; retrying");
         }
     }
 
     /// Adds a message to the changes, and returns its hash.
-    fn stage(
+    fn stage_outgoing_message(
         &self,
         staged: &mut StagedChanges,
         id: String,
-        body: iso::Body,
+        body: iso::IsoMessageBody,
     ) -> Result<String, InterbankError> {
         let PaymentRules { profile, bank, clearing_house, .. } = &*self.rules;
-        let (from, to) = (profile.agent(bank), profile.agent(clearing_house));
-        let message = iso::Message { id, created: crate::payment::timestamp(now_ms()), from, to, body };
+        let (from, to) = (profile.agent_from_id(bank), profile.agent_from_id(clearing_house));
+        let message =
+            iso::Message { id, created: crate::payment::timestamp_from_ms(now_ms()), from, to, body };
         let bytes = profile.write(&message).map_err(|error| InterbankError::Invalid(error.to_string()))?;
-        let hash = ids::hash(&bytes);
-        staged.writes.push(StoreTable::Messages.put(hash.as_bytes(), bytes.clone()));
-        staged.writes.push(StoreTable::Outbox.put(hash.as_bytes(), Vec::new()));
+        let hash = ids::sha256_hex(&bytes);
+        staged.writes.push(StoreTable::Messages.put_write(hash.as_bytes(), bytes.clone()));
+        staged.writes.push(StoreTable::Outbox.put_write(hash.as_bytes(), Vec::new()));
         staged.messages.push(OutboundMessage { hash: hash.clone(), bytes: bytes.into() });
         Ok(hash)
     }
@@ -327,9 +330,13 @@ impl PaymentEngine {
     /// Performs the payment's actions until it waits or ends. After an error, a timer retries.
     fn run<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineWork<'a> {
         Box::pin(async move {
-            while let Some(action) = edit.payment.state.action() {
-                if let Err(error) = self.perform(edit, action).await {
-                    locked(&self.watchlist).fail(edit.payment.id, error.to_string(), now_ms());
+            while let Some(action) = edit.payment.state.pending_action() {
+                if let Err(error) = self.perform_action(edit, action).await {
+                    lock_ignoring_poison(&self.watchlist).record_failure(
+                        edit.payment.id,
+                        error.to_string(),
+                        now_ms(),
+                    );
                     return Err(error);
                 }
             }
@@ -337,13 +344,17 @@ impl PaymentEngine {
         })
     }
 
-    async fn perform(&self, edit: &mut PaymentEdit<'_>, action: PaymentAction) -> Result<(), InterbankError> {
+    async fn perform_action(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        action: PaymentAction,
+    ) -> Result<(), InterbankError> {
         let _posting = self.postings.read().await;
         if let PaymentAction::Post(posting) = action {
-            let (event, reason) = self.ledger.post(&mut edit.payment, posting).await?;
+            let (event, reason) = self.ledger.submit_posting(&mut edit.payment, posting).await?;
             let payment = &mut edit.payment;
-            if step(payment.state, event).is_none() {
-                return Err(self.stall(edit, posting, reason).await);
+            if next_state(payment.state, event).is_none() {
+                return Err(self.record_stalled_posting(edit, posting, reason).await);
             }
             payment.follow_up.stalled = None;
             if posting == PaymentPosting::Reserve {
@@ -353,11 +364,11 @@ impl PaymentEngine {
             self.apply(edit, event);
         }
         // Screening changes nothing outside, so it shares a commit with the step before it.
-        if edit.payment.state.action() == Some(PaymentAction::Screen) {
-            let (event, reason) = self.clearance(&edit.payment)?;
+        if edit.payment.state.pending_action() == Some(PaymentAction::Screen) {
+            let (event, reason) = self.check_outgoing_clearance(&edit.payment)?;
             if let Some(reason) = &reason {
                 let verb = if event == PaymentEvent::Hold { "Held" } else { "Blocked" };
-                edit.payment.note(format!("{verb}: {}", reason.text));
+                edit.payment.add_history_line(format!("{verb}: {}", reason.text));
             }
             edit.payment.reason = reason;
             self.apply(edit, event);
@@ -366,7 +377,7 @@ impl PaymentEngine {
     }
 
     /// Records that the ledger rejects a posting that has no alternative, and returns the error for the retry.
-    async fn stall(
+    async fn record_stalled_posting(
         &self,
         edit: &mut PaymentEdit<'_>,
         posting: PaymentPosting,
@@ -374,27 +385,28 @@ impl PaymentEngine {
     ) -> InterbankError {
         let cause =
             reason.map_or_else(|| "the reservation was already posted".to_owned(), |reason| reason.text);
-        let (payment, problem) = (&mut edit.payment, format!("{}: {cause}", compose::describe(posting)));
+        let (payment, problem) =
+            (&mut edit.payment, format!("{}: {cause}", compose::posting_description(posting)));
         if payment.follow_up.stalled.as_ref() != Some(&problem) {
             tracing::error!(payment = %payment.id, problem, "the payment is stalled");
-            payment.note(format!("Stalled. {problem}"));
+            payment.add_history_line(format!("Stalled. {problem}"));
             payment.follow_up.stalled = Some(problem.clone());
         }
         self.save(edit).await.err().unwrap_or(InterbankError::Unavailable(problem))
     }
 
     /// Decides whether an outgoing payment may leave.
-    fn clearance(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+    fn check_outgoing_clearance(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let is_large = self.rules.approve_above.is_some_and(|limit| payment.terms.amount > limit);
         if is_large && payment.order_id.is_some() && payment.follow_up.approved_by.is_none() {
             let reason = PaymentReason::new(reason::AMOUNT_NOT_ALLOWED, "a second user must approve it");
             return Ok((PaymentEvent::Hold, Some(reason)));
         }
-        self.screen(payment)
+        self.screen_parties(payment)
     }
 
     /// Checks the parties against the sanctions lists: `Done` is clear, `Hold` a review, `Refused` a block.
-    fn screen(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+    fn screen_parties(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let Some(screening) = &self.screening else { return Ok((PaymentEvent::Done, None)) };
         let terms = &payment.terms;
         let other = if payment.kind.is_outgoing() { &terms.creditor } else { &terms.debtor };
@@ -407,16 +419,19 @@ impl PaymentEngine {
             counterparty: &other.account,
             screen_names: !is_customer || self.rules.profile.screening == scheme::Screening::Payments,
         };
-        let verdict =
-            screening.check(&parties).map_err(|error| InterbankError::unavailable("screening", error))?;
+        let verdict = screening
+            .screen_payment(&parties)
+            .map_err(|error| InterbankError::unavailable("screening", error))?;
         let (event, text) = match verdict {
-            Verdict::Clear => return Ok((PaymentEvent::Done, None)),
-            Verdict::Review { case } => {
+            ScreeningVerdict::Clear => return Ok((PaymentEvent::Done, None)),
+            ScreeningVerdict::Review { case } => {
                 (PaymentEvent::Hold, format!("screening case {case} is under review"))
             }
-            Verdict::NoList => (PaymentEvent::Hold, "there is no valid sanctions list".to_owned()),
-            Verdict::Block { case } => (PaymentEvent::Refused, format!("screening case {case} is a match")),
+            ScreeningVerdict::NoList => (PaymentEvent::Hold, "there is no valid sanctions list".to_owned()),
+            ScreeningVerdict::Block { case } => {
+                (PaymentEvent::Refused, format!("screening case {case} is a match"))
+            }
         };
-        Ok((event, Some(PaymentReason::new(reason::REGULATORY, text))))
+        Ok((event, Some(PaymentReason::new(reason::REGULATORY_REASON, text))))
     }
 }

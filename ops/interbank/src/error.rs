@@ -40,7 +40,7 @@ impl InterbankError {
     }
 
     /// Returns the HTTP status and the stable code.
-    pub(crate) const fn code(&self) -> (u16, &'static str) {
+    pub(crate) const fn http_status_and_code(&self) -> (u16, &'static str) {
         match self {
             Self::Invalid(_) => (422, "invalid_request"),
             Self::Unauthenticated(_) => (401, "unauthenticated"),

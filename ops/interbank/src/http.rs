@@ -36,7 +36,7 @@ pub(crate) struct TlsIdentity<'a> {
     pub(crate) key: &'a Path,
 }
 
-fn provider() -> Arc<CryptoProvider> {
+fn crypto_provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
@@ -44,7 +44,7 @@ fn tls_error(error: impl std::fmt::Display) -> InterbankError {
     InterbankError::invalid("TLS", error)
 }
 
-fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, InterbankError> {
+fn load_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, InterbankError> {
     let chain = CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
     chain.map_err(|error| InterbankError::invalid(file.display(), error))
 }
@@ -53,29 +53,32 @@ fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, InterbankError> {
     PrivateKeyDer::from_pem_file(file).map_err(|error| InterbankError::invalid(file.display(), error))
 }
 
-fn roots(ca: Option<&Path>) -> Result<RootCertStore, InterbankError> {
+fn load_root_certificates(ca: Option<&Path>) -> Result<RootCertStore, InterbankError> {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(ca.map(certificates).transpose()?.unwrap_or_default());
+    roots.add_parsable_certificates(ca.map(load_certificates).transpose()?.unwrap_or_default());
     Ok(roots)
 }
 
 /// Returns the TLS side of a listener. With `client_ca`, each client needs a certificate from that CA.
-pub(crate) fn acceptor(
+pub(crate) fn build_tls_acceptor(
     identity: TlsIdentity<'_>,
     client_ca: Option<&Path>,
 ) -> Result<TlsAcceptor, InterbankError> {
     let verifier = match client_ca {
-        Some(_) => WebPkiClientVerifier::builder_with_provider(roots(client_ca)?.into(), provider())
-            .build()
-            .map_err(tls_error)?,
+        Some(_) => WebPkiClientVerifier::builder_with_provider(
+            load_root_certificates(client_ca)?.into(),
+            crypto_provider(),
+        )
+        .build()
+        .map_err(tls_error)?,
         None => WebPkiClientVerifier::no_client_auth(),
     };
-    let builder = ServerConfig::builder_with_provider(provider())
+    let builder = ServerConfig::builder_with_provider(crypto_provider())
         .with_safe_default_protocol_versions()
         .map_err(tls_error)?;
     let config = builder
         .with_client_cert_verifier(verifier)
-        .with_single_cert(certificates(identity.certificate)?, private_key(identity.key)?);
+        .with_single_cert(load_certificates(identity.certificate)?, private_key(identity.key)?);
     Ok(Arc::new(config.map_err(tls_error)?).into())
 }
 
@@ -127,13 +130,13 @@ pub(crate) struct HttpClient(Client<HttpsConnector<HttpConnector>, Full<Bytes>>)
 impl HttpClient {
     /// Creates a client that trusts only `ca`, and presents `identity` to servers that request one.
     pub(crate) fn new(ca: Option<&Path>, identity: Option<TlsIdentity<'_>>) -> Result<Self, InterbankError> {
-        let builder = ClientConfig::builder_with_provider(provider())
+        let builder = ClientConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .map_err(tls_error)?;
-        let builder = builder.with_root_certificates(roots(ca)?);
+        let builder = builder.with_root_certificates(load_root_certificates(ca)?);
         let tls = match identity {
             Some(TlsIdentity { certificate, key }) => builder
-                .with_client_auth_cert(certificates(certificate)?, private_key(key)?)
+                .with_client_auth_cert(load_certificates(certificate)?, private_key(key)?)
                 .map_err(tls_error)?,
             None => builder.with_no_client_auth(),
         };
@@ -155,7 +158,7 @@ impl HttpClient {
         timeout: Duration,
     ) -> Result<(u16, Bytes), String> {
         let exchange = async {
-            let response = self.0.request(request).await.map_err(|error| causes(&error))?;
+            let response = self.0.request(request).await.map_err(|error| format_error_chain(&error))?;
             let status = response.status().as_u16();
             let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
             Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
@@ -166,7 +169,7 @@ impl HttpClient {
 }
 
 /// Formats an error with its sources, which usually hold the cause.
-fn causes(error: &(dyn Error + 'static)) -> String {
+fn format_error_chain(error: &(dyn Error + 'static)) -> String {
     let chain = std::iter::successors(Some(error), |error| (*error).source());
     chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -27,7 +27,7 @@ pub(crate) struct ConsumedIds {
 
 impl ConsumedIds {
     /// Moves a posting on to its next id, and returns `false` if it has no other.
-    pub(crate) fn advance(&mut self, posting: PaymentPosting) -> bool {
+    pub(crate) fn try_advance(&mut self, posting: PaymentPosting) -> bool {
         use PaymentPosting as P;
         let count = match posting {
             P::Cover => &mut self.cover,
@@ -42,7 +42,7 @@ impl ConsumedIds {
 }
 
 /// Hashes the parts to a version 4 UUID, which is valid as a UETR and is never an id that the ledger reserves.
-fn derive(parts: &[&[u8]]) -> u128 {
+fn derive_uuid(parts: &[&[u8]]) -> u128 {
     let mut hasher = Sha256::new();
     for part in parts {
         hasher.update((part.len() as u64).to_le_bytes());
@@ -55,28 +55,32 @@ fn derive(parts: &[&[u8]]) -> u128 {
 
 impl PaymentId {
     /// Returns the id of an order. It does not depend on the scheme, so an order cannot be paid through two.
-    pub(crate) fn of_order(order_id: &str) -> Self {
-        Self(derive(&[b"fen-interbank order", order_id.as_bytes()]))
+    pub(crate) fn for_order(order_id: &str) -> Self {
+        Self(derive_uuid(&[b"fen-interbank order", order_id.as_bytes()]))
     }
 
     /// Returns the id of an incoming credit transfer.
-    pub(crate) fn of_incoming(clearing_house: &str, debtor_bank: &str, transaction_id: &str) -> Self {
+    pub(crate) fn for_incoming_transfer(
+        clearing_house: &str,
+        debtor_bank: &str,
+        transaction_id: &str,
+    ) -> Self {
         let parts = ["fen-interbank incoming", clearing_house, debtor_bank, transaction_id];
-        Self(derive(&parts.map(str::as_bytes)))
+        Self(derive_uuid(&parts.map(str::as_bytes)))
     }
 
     /// Returns the id of an incoming return.
     pub(crate) fn of_incoming_return(clearing_house: &str, original: &str, return_id: &str) -> Self {
-        Self(derive(&["fen-interbank returned", clearing_house, original, return_id].map(str::as_bytes)))
+        Self(derive_uuid(&["fen-interbank returned", clearing_house, original, return_id].map(str::as_bytes)))
     }
 
     /// Returns the id of an attempt to return this payment.
-    pub(crate) fn of_return(self, attempt: u32) -> Self {
-        Self(derive(&[b"fen-interbank return", &self.bytes(), &attempt.to_le_bytes()]))
+    pub(crate) fn for_return_attempt(self, attempt: u32) -> Self {
+        Self(derive_uuid(&[b"fen-interbank return", &self.to_bytes(), &attempt.to_le_bytes()]))
     }
 
     /// Returns the id of one of this payment's ledger transfers.
-    pub(crate) fn transfer(self, posting: PaymentPosting, consumed: ConsumedIds) -> TransferId {
+    pub(crate) fn transfer_id(self, posting: PaymentPosting, consumed: ConsumedIds) -> TransferId {
         let (name, attempt) = match posting {
             PaymentPosting::Reserve => return TransferId::new(self.0),
             PaymentPosting::Post => ("post", 0),
@@ -89,7 +93,7 @@ impl PaymentId {
             PaymentPosting::Assign(attempt) => ("assign", attempt),
             PaymentPosting::Repay => ("repay", 0),
         };
-        TransferId::new(derive(&[name.as_bytes(), &self.bytes(), &attempt.to_le_bytes()]))
+        TransferId::new(derive_uuid(&[name.as_bytes(), &self.to_bytes(), &attempt.to_le_bytes()]))
     }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {
@@ -102,7 +106,7 @@ impl PaymentId {
         key.last_chunk().map(|bytes| Self(u128::from_be_bytes(*bytes)))
     }
 
-    pub(crate) const fn bytes(self) -> [u8; 16] {
+    pub(crate) const fn to_bytes(self) -> [u8; 16] {
         self.0.to_be_bytes()
     }
 
@@ -110,7 +114,7 @@ impl PaymentId {
         self.0
     }
 
-    pub(crate) fn uetr(self) -> String {
+    pub(crate) fn to_uetr(self) -> String {
         Uuid::from_u128(self.0).to_string()
     }
 }
@@ -141,12 +145,12 @@ pub(crate) fn fresh_message_id() -> String {
 }
 
 /// Returns the SHA-256 hash in hexadecimal.
-pub(crate) fn hash(bytes: &[u8]) -> String {
+pub(crate) fn sha256_hex(bytes: &[u8]) -> String {
     // Without SHA instructions, `ring` is about twice as fast as `sha2`.
-    hex(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
+    encode_hex(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     let digit = |nibble: u8| char::from(b"0123456789abcdef"[usize::from(nibble)]);
     let mut text = String::with_capacity(bytes.len() * 2);
     text.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));

@@ -1,6 +1,6 @@
 //! The ISO 20022 messages that banks exchange, as typed values.
 //!
-//! | message | purpose | [`Body`] |
+//! | message | purpose | [`IsoMessageBody`] |
 //! |---|---|---|
 //! | pacs.008 | credit transfer | `Transfers` |
 //! | pacs.002 | status of a transfer or return | `Statuses` |
@@ -30,13 +30,14 @@ mod writer;
 
 pub use error::{ReadError, ReadErrorKind, WriteError};
 pub use message::{
-    Balance, Body, CreditTransfer, IsoKind, IsoMessage, MessageRejection, Original, Recall, RecallOutcome,
-    Resolution, Return, SettlementEntry, SettlementStatement, StatusCode, StatusRequest, TransactionStatus,
+    CreditTransfer, IsoKind, IsoMessage, IsoMessageBody, MessageRejection, OriginalReference, PaymentReturn,
+    RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatementBalance,
+    StatusCode, StatusRequest, TransactionStatus,
 };
 pub(crate) use read::read_versions;
 pub use read::{IsoLimits, read};
 pub use reason::Reason;
-pub use values::{AccountNumber, Agent, CurrencyAmount, Party, exponent};
+pub use values::{AccountNumber, Agent, CurrencyAmount, Party, currency_decimals};
 pub(crate) use values::{is_bic, is_iban, is_text, is_uetr};
 pub use write::{WireFormat, write};
 

@@ -8,7 +8,7 @@ use crate::error::InterbankError;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
-use crate::payment::{PaymentReason, PaymentRecord, signed};
+use crate::payment::{PaymentReason, PaymentRecord, to_signed_amount};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags,
 };
@@ -50,7 +50,7 @@ pub(crate) struct SchemeLedger {
 
 impl SchemeLedger {
     /// Opens the scheme's accounts where they are missing, and checks that they can take every posting.
-    pub(crate) async fn prepare(&self) -> Result<(), InterbankError> {
+    pub(crate) async fn ensure_scheme_accounts(&self) -> Result<(), InterbankError> {
         let ids = [self.accounts.settlement, self.accounts.in_doubt, self.accounts.suspense];
         let found = self.client.lookup_accounts(&ids).await?;
         let limits =
@@ -78,17 +78,18 @@ impl SchemeLedger {
         Ok(())
     }
 
-    pub(crate) async fn position(&self) -> Result<SettlementPosition, InterbankError> {
+    pub(crate) async fn fetch_settlement_position(&self) -> Result<SettlementPosition, InterbankError> {
         let account = self.client.lookup_accounts(&[self.accounts.settlement]).await?.pop().flatten();
         let account =
             account.ok_or_else(|| InterbankError::unavailable("ledger", "no settlement account"))?;
         Ok(SettlementPosition {
-            posted: signed(account.debits_posted.get()) - signed(account.credits_posted.get()),
-            reserved: signed(account.credits_pending.get()),
+            posted: to_signed_amount(account.debits_posted.get())
+                - to_signed_amount(account.credits_posted.get()),
+            reserved: to_signed_amount(account.credits_pending.get()),
         })
     }
 
-    pub(crate) async fn loan(&self, id: u128) -> Result<Option<LoanFacts>, InterbankError> {
+    pub(crate) async fn fetch_loan_facts(&self, id: u128) -> Result<Option<LoanFacts>, InterbankError> {
         #[derive(Deserialize)]
         struct LoanFields {
             account_id: String,
@@ -108,7 +109,7 @@ impl SchemeLedger {
         facts.map(Some).ok_or_else(|| InterbankError::unavailable("ledger", "malformed loan"))
     }
 
-    fn transfer(&self, payment: &PaymentRecord, posting: PaymentPosting) -> Transfer {
+    fn build_transfer(&self, payment: &PaymentRecord, posting: PaymentPosting) -> Transfer {
         use {PaymentPosting as P, TransferFlags as F};
         let SchemeAccounts { settlement, in_doubt, suspense } = self.accounts;
         let customer = AccountId::new(payment.account);
@@ -146,20 +147,20 @@ impl SchemeLedger {
     }
 
     /// Makes a posting, or finds that it was made before. After an error the outcome is unknown.
-    pub(crate) async fn post(
+    pub(crate) async fn submit_posting(
         &self,
         payment: &mut PaymentRecord,
         posting: PaymentPosting,
     ) -> Result<PostingResult, InterbankError> {
         use {CreateTransferStatus as S, PaymentPosting as P};
         if posting == P::Repay {
-            return self.repay(payment).await;
+            return self.submit_loan_repayment(payment).await;
         }
         let status = loop {
-            let outcomes = self.client.create_transfers(&[self.transfer(payment, posting)]).await?;
+            let outcomes = self.client.create_transfers(&[self.build_transfer(payment, posting)]).await?;
             let outcome =
                 outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?;
-            if outcome.status != S::IdAlreadyFailed || !payment.follow_up.consumed_ids.advance(posting) {
+            if outcome.status != S::IdAlreadyFailed || !payment.follow_up.consumed_ids.try_advance(posting) {
                 break outcome.status;
             }
         };
@@ -207,7 +208,7 @@ impl SchemeLedger {
         Ok(found.iter().zip(events).find(|(transfer, _)| transfer.is_some()).map(|(_, event)| event))
     }
 
-    async fn repay(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+    async fn submit_loan_repayment(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let event = json!({
             "id": payment.transfer_id(PaymentPosting::Repay).to_string(),
             "loan_id": payment.loan.unwrap_or_default().to_string(),
@@ -256,7 +257,7 @@ fn reason_code(status: CreateTransferStatus) -> &'static str {
     ];
     match table.into_iter().find(|(statuses, _)| statuses.contains(&status)) {
         Some((_, code)) => code,
-        None if status.tells_of_the_id() => reason::DUPLICATE,
+        None if status.tells_of_the_id() => reason::DUPLICATE_TRANSACTION,
         None if S::OF_RULES.contains(&status) || status == S::ExceedsDebits => reason::AMOUNT_NOT_ALLOWED,
         None => reason::NOT_SPECIFIED,
     }

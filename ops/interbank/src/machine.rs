@@ -15,7 +15,7 @@
 //! ```
 //!
 //! **Contract with the engine.**
-//! - A state is durable before its [`action`](PaymentState::action) runs. Actions are idempotent and run again
+//! - A state is durable before its [`pending_action`](PaymentState::action) runs. Actions are idempotent and run again
 //!   after a restart; the result is the next event.
 //! - The [message](PaymentState::message_to_send) of a phase is stored atomically with the state, and
 //!   delivered at least once.
@@ -199,23 +199,23 @@ pub enum PhaseMessage {
 
 impl PaymentState {
     /// Returns the first state of an outgoing payment or return.
-    pub const fn outgoing() -> Self {
+    pub const fn initial_outgoing() -> Self {
         let (phase, target) = (PaymentPhase::Reserving, CreditTarget::Account);
         Self { phase, attempt: 0, is_known: false, is_presettled: false, target }
     }
 
     /// Returns the first state of an incoming payment or return.
-    pub const fn incoming(target: CreditTarget, is_presettled: bool) -> Self {
+    pub const fn initial_incoming(target: CreditTarget, is_presettled: bool) -> Self {
         Self { phase: PaymentPhase::Announcing, attempt: 0, is_known: true, is_presettled, target }
     }
 
     /// Returns the state in another phase.
-    pub const fn at(self, phase: PaymentPhase) -> Self {
+    pub const fn with_phase(self, phase: PaymentPhase) -> Self {
         Self { phase, ..self }
     }
 
     /// Returns the work that must succeed before the payment can wait or end.
-    pub const fn action(self) -> Option<PaymentAction> {
+    pub const fn pending_action(self) -> Option<PaymentAction> {
         use PaymentPhase as P;
         Some(PaymentAction::Post(match self.phase {
             P::Screening => return Some(PaymentAction::Screen),
@@ -296,7 +296,7 @@ impl PaymentState {
 
 /// Returns the next state, or `None` if the event changes nothing. If the result of an action changes nothing,
 /// the action is repeated.
-pub fn step(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
+pub fn next_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
     step_outgoing(state, event).or_else(|| step_incoming(state, event))
 }
 
@@ -304,29 +304,31 @@ fn step_outgoing(state: PaymentState, event: PaymentEvent) -> Option<PaymentStat
     use {PaymentEvent as E, PaymentPhase as P};
     let known = PaymentState { is_known: true, ..state };
     Some(match (state.phase, event) {
-        (P::Reserving, E::Done) | (P::Held, E::Retry) => state.at(P::Screening),
-        (P::Reserving, E::Refused) | (P::Voiding | P::VoidingCover, E::Done) => state.at(P::Rejected),
+        (P::Reserving, E::Done) | (P::Held, E::Retry) => state.with_phase(P::Screening),
+        (P::Reserving, E::Refused) | (P::Voiding | P::VoidingCover, E::Done) => state.with_phase(P::Rejected),
         // The ledger remembers a payment that the journal does not.
-        (P::Reserving, E::AlreadyVoided) => known.at(P::Rejected),
+        (P::Reserving, E::AlreadyVoided) => known.with_phase(P::Rejected),
         (P::Reserving | P::Releasing, E::AlreadyPosted) | (P::Posting | P::Collecting, E::Done) => {
-            known.at(P::Settled)
+            known.with_phase(P::Settled)
         }
-        (P::Screening, E::Done) => known.at(P::Sent),
-        (P::Screening, E::Hold) => state.at(P::Held),
-        (P::Screening | P::Held, E::Refused) | (P::Sent | P::InDoubt, E::Rejected) => state.at(P::Voiding),
-        (P::Sent | P::InDoubt, E::Settled) => state.at(P::Posting),
-        (P::Sent, E::Timeout) => state.at(P::InDoubt),
-        (P::InDoubt, E::RestoreDue) => state.at(P::Covering),
-        (P::Covering, E::Done) => state.at(P::Restoring),
-        (P::Restoring, E::Done) => state.at(P::Restored),
-        (P::Restored, E::Settled) => state.at(P::PostingCover),
-        (P::Restored, E::Rejected) => state.at(P::VoidingCover),
-        (P::Posting, E::Refused) => state.at(P::Releasing),
-        (P::Releasing, E::Done) | (P::PostingCover, E::Refused) => state.at(P::Booking),
-        (P::Rejected, E::Settled) if state.is_known => state.at(P::Booking),
-        (P::PostingCover | P::Booking, E::Done) | (P::Owed, E::Retry) => state.at(P::Collecting),
+        (P::Screening, E::Done) => known.with_phase(P::Sent),
+        (P::Screening, E::Hold) => state.with_phase(P::Held),
+        (P::Screening | P::Held, E::Refused) | (P::Sent | P::InDoubt, E::Rejected) => {
+            state.with_phase(P::Voiding)
+        }
+        (P::Sent | P::InDoubt, E::Settled) => state.with_phase(P::Posting),
+        (P::Sent, E::Timeout) => state.with_phase(P::InDoubt),
+        (P::InDoubt, E::RestoreDue) => state.with_phase(P::Covering),
+        (P::Covering, E::Done) => state.with_phase(P::Restoring),
+        (P::Restoring, E::Done) => state.with_phase(P::Restored),
+        (P::Restored, E::Settled) => state.with_phase(P::PostingCover),
+        (P::Restored, E::Rejected) => state.with_phase(P::VoidingCover),
+        (P::Posting, E::Refused) => state.with_phase(P::Releasing),
+        (P::Releasing, E::Done) | (P::PostingCover, E::Refused) => state.with_phase(P::Booking),
+        (P::Rejected, E::Settled) if state.is_known => state.with_phase(P::Booking),
+        (P::PostingCover | P::Booking, E::Done) | (P::Owed, E::Retry) => state.with_phase(P::Collecting),
         (P::Collecting, E::Refused) => {
-            PaymentState { attempt: state.attempt.checked_add(1)?, ..state.at(P::Owed) }
+            PaymentState { attempt: state.attempt.checked_add(1)?, ..state.with_phase(P::Owed) }
         }
         _ => return None,
     })
@@ -335,29 +337,33 @@ fn step_outgoing(state: PaymentState, event: PaymentEvent) -> Option<PaymentStat
 fn step_incoming(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
     use {PaymentEvent as E, PaymentPhase as P};
     Some(match (state.phase, event) {
-        (P::Announcing, E::Done) if state.is_presettled => state.at(P::Crediting),
-        (P::Announcing, E::Refused | E::AlreadyVoided) if state.is_presettled => state.at(P::Suspending),
-        (P::Announcing, E::Done) => state.at(P::Accepted),
-        (P::Announcing, E::Refused | E::AlreadyVoided) => state.at(P::Declined),
-        (P::Announcing | P::Diverting, E::AlreadyPosted) | (P::Crediting | P::Assigning, E::Done) => {
-            state.at(state.after_credit())
+        (P::Announcing, E::Done) if state.is_presettled => state.with_phase(P::Crediting),
+        (P::Announcing, E::Refused | E::AlreadyVoided) if state.is_presettled => {
+            state.with_phase(P::Suspending)
         }
-        (P::Accepted, E::Timeout) => state.at(P::Unconfirmed),
-        (P::Accepted | P::Unconfirmed, E::Settled) => state.at(P::Crediting),
-        (P::Accepted | P::Unconfirmed, E::Rejected) => state.at(P::Withdrawing),
-        (P::Withdrawing, E::Done) => state.at(P::Withdrawn),
-        (P::Crediting, E::Refused) => state.at(P::Diverting),
-        (P::Diverting, E::Done) | (P::Declined | P::Withdrawn, E::Settled) => state.at(P::Suspending),
-        (P::Suspending, E::Done) => PaymentState { target: CreditTarget::Suspense, ..state.at(P::Suspense) },
+        (P::Announcing, E::Done) => state.with_phase(P::Accepted),
+        (P::Announcing, E::Refused | E::AlreadyVoided) => state.with_phase(P::Declined),
+        (P::Announcing | P::Diverting, E::AlreadyPosted) | (P::Crediting | P::Assigning, E::Done) => {
+            state.with_phase(state.after_credit())
+        }
+        (P::Accepted, E::Timeout) => state.with_phase(P::Unconfirmed),
+        (P::Accepted | P::Unconfirmed, E::Settled) => state.with_phase(P::Crediting),
+        (P::Accepted | P::Unconfirmed, E::Rejected) => state.with_phase(P::Withdrawing),
+        (P::Withdrawing, E::Done) => state.with_phase(P::Withdrawn),
+        (P::Crediting, E::Refused) => state.with_phase(P::Diverting),
+        (P::Diverting, E::Done) | (P::Declined | P::Withdrawn, E::Settled) => state.with_phase(P::Suspending),
+        (P::Suspending, E::Done) => {
+            PaymentState { target: CreditTarget::Suspense, ..state.with_phase(P::Suspense) }
+        }
         (P::Suspense, E::Assign(target)) if target != CreditTarget::Suspense => {
-            PaymentState { target, ..state.at(P::Assigning) }
+            PaymentState { target, ..state.with_phase(P::Assigning) }
         }
         (P::Assigning, E::Refused) => {
             let attempt = state.attempt.checked_add(1)?;
-            PaymentState { attempt, target: CreditTarget::Suspense, ..state.at(P::Suspense) }
+            PaymentState { attempt, target: CreditTarget::Suspense, ..state.with_phase(P::Suspense) }
         }
         // If the loan rejects the repayment, the money stays in the borrower's account.
-        (P::Repaying, E::Done | E::Refused) => state.at(P::Credited),
+        (P::Repaying, E::Done | E::Refused) => state.with_phase(P::Credited),
         _ => return None,
     })
 }

@@ -19,12 +19,12 @@ pub(crate) fn now_ms() -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-pub(crate) fn timestamp(ms: i64) -> Timestamp {
+pub(crate) fn timestamp_from_ms(ms: i64) -> Timestamp {
     Timestamp::from_millisecond(ms).unwrap_or_default()
 }
 
 /// Converts an amount for sums that can be negative.
-pub(crate) fn signed(minor: u128) -> i128 {
+pub(crate) fn to_signed_amount(minor: u128) -> i128 {
     i128::try_from(minor).unwrap_or(i128::MAX)
 }
 
@@ -44,7 +44,7 @@ impl PaymentKind {
     }
 
     /// Returns the type of the message that carries such a payment.
-    pub(crate) const fn message(self) -> iso::Kind {
+    pub(crate) const fn message_kind(self) -> iso::Kind {
         match self {
             Self::Outgoing | Self::Incoming => iso::Kind::Transfer,
             Self::OutgoingReturn | Self::IncomingReturn => iso::Kind::Return,
@@ -225,7 +225,7 @@ impl PaymentRecord {
         let references = MessageReferences {
             message_id: id.to_string(),
             transaction_id: id.to_string(),
-            uetr: Some(id.uetr()),
+            uetr: Some(id.to_uetr()),
             ..MessageReferences::default()
         };
         Self {
@@ -250,7 +250,7 @@ impl PaymentRecord {
     }
 
     /// Adds a line to the history and returns it.
-    pub(crate) fn note(&mut self, text: impl Into<String>) -> &mut HistoryLine {
+    pub(crate) fn add_history_line(&mut self, text: impl Into<String>) -> &mut HistoryLine {
         if self.history.len() >= HISTORY_LINES_MAX {
             self.history.remove(HISTORY_LINES_MAX / 2);
         }
@@ -261,21 +261,25 @@ impl PaymentRecord {
 
     /// Adds a line about a message to the history.
     pub(crate) fn note_message(&mut self, text: impl Into<String>, hash: &str) {
-        self.note(text).message = Some(hash.to_owned());
+        self.add_history_line(text).message = Some(hash.to_owned());
     }
 
     /// Returns the current id of one of the payment's ledger transfers.
     pub(crate) fn transfer_id(&self, posting: PaymentPosting) -> TransferId {
-        self.id.transfer(posting, self.follow_up.consumed_ids)
+        self.id.transfer_id(posting, self.follow_up.consumed_ids)
     }
 
-    pub(crate) fn money(&self) -> iso::Money {
+    pub(crate) fn currency_amount(&self) -> iso::Money {
         iso::Money { minor: self.terms.amount, currency: self.terms.currency.clone() }
     }
 
     /// Returns the payment's effect on the settlement position.
     pub(crate) fn position_change(&self) -> i128 {
-        if self.kind.is_outgoing() { -signed(self.terms.amount) } else { signed(self.terms.amount) }
+        if self.kind.is_outgoing() {
+            -to_signed_amount(self.terms.amount)
+        } else {
+            to_signed_amount(self.terms.amount)
+        }
     }
 
     pub(crate) fn settlement_date(&self) -> Option<Date> {
@@ -298,7 +302,7 @@ impl PaymentRecord {
     }
 
     /// Returns the status for staff and programs, which is coarser than the phase.
-    pub(crate) const fn status(&self) -> &'static str {
+    pub(crate) const fn status_name(&self) -> &'static str {
         use PaymentPhase as P;
         match self.state.phase {
             _ if self.follow_up.stalled.is_some() => "stalled",
@@ -331,11 +335,11 @@ impl PaymentRecord {
     }
 
     /// Returns the fields that the response to a request with many orders has for each.
-    pub(crate) fn summary(&self) -> Value {
+    pub(crate) fn summary_json(&self) -> Value {
         let name = |party: &PaymentParty| json!({"name": party.name});
         json!({
-            "id": self.id, "kind": self.kind, "status": self.status(), "reason": self.reason,
-            "order_id": self.order_id, "amount": self.money().decimal(), "currency": self.terms.currency,
+            "id": self.id, "kind": self.kind, "status": self.status_name(), "reason": self.reason,
+            "order_id": self.order_id, "amount": self.currency_amount().to_decimal_string(), "currency": self.terms.currency,
             "debtor": name(&self.terms.debtor), "creditor": name(&self.terms.creditor),
         })
     }
@@ -343,7 +347,7 @@ impl PaymentRecord {
     /// Returns the payment as the API shows it.
     pub(crate) fn to_json(&self) -> Value {
         let line = |line: &HistoryLine| {
-            let at = timestamp(line.at_ms).to_string();
+            let at = timestamp_from_ms(line.at_ms).to_string();
             json!({"at": at, "text": line.text, "message": line.message, "transfer": line.transfer})
         };
         let (terms, follow_up) = (&self.terms, &self.follow_up);
@@ -352,14 +356,14 @@ impl PaymentRecord {
             json!({"id": id, "reason": reason, "status": status, "answer": answer, "answer_by": answer_by})
         });
         json!({
-            "id": self.id, "kind": self.kind, "status": self.status(), "phase": self.state.phase,
+            "id": self.id, "kind": self.kind, "status": self.status_name(), "phase": self.state.phase,
             "order_id": self.order_id, "transaction_id": self.references.transaction_id,
-            "end_to_end_id": terms.end_to_end_id, "amount": self.money().decimal(), "currency": terms.currency,
+            "end_to_end_id": terms.end_to_end_id, "amount": self.currency_amount().to_decimal_string(), "currency": terms.currency,
             "debtor": terms.debtor, "creditor": terms.creditor,
             "remittance": terms.remittance, "reference": terms.reference,
             "account": self.account.to_string(), "loan": self.loan.map(|loan| loan.to_string()),
             "reason": self.reason, "original": follow_up.original, "returned_by": follow_up.returned_by,
-            "recall": recall, "statement": self.statement, "created": timestamp(self.created_ms).to_string(),
+            "recall": recall, "statement": self.statement, "created": timestamp_from_ms(self.created_ms).to_string(),
             "in_doubt_seconds": self.state.is_in_doubt().then(|| (now_ms() - self.sent_ms) / 1_000),
             "history": self.history.iter().map(line).collect::<Vec<_>>(),
         })

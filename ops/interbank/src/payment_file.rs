@@ -9,7 +9,7 @@ use crate::error::InterbankError;
 use crate::ids;
 use crate::payment::PaymentParty;
 use fen_book::batches::Acceptance;
-use fen_payments::iso::xml::{Token, XmlReader};
+use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_payments::item::PaymentFileFormat;
 use fen_payments::reason::FileError;
 use fen_payments::rules::PaymentFileRules;
@@ -38,8 +38,8 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankErro
     {
         return Err(InterbankError::invalid("file", "expected a pain.001 file whose items are independent"));
     }
-    let id =
-        ids::hash(format!("{}\0{}", file.head.initiator, file.head.message_id).as_bytes())[..32].to_owned();
+    let id = ids::sha256_hex(format!("{}\0{}", file.head.initiator, file.head.message_id).as_bytes())[..32]
+        .to_owned();
     let (mut orders, last_day) = read_items(bytes).map_err(|error| file_error(&error))?;
     if last_day > today.to_string() {
         return Err(InterbankError::invalid(
@@ -60,7 +60,7 @@ fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
     let (mut debtor, mut order) = (PaymentParty::default(), OrderRequest::default());
     loop {
         match xml.next()? {
-            Token::Open => {
+            XmlToken::Open => {
                 path.push('/');
                 path.push_str(xml.name().rsplit(':').next().unwrap_or_default());
                 if path.ends_with("/CdtTrfTxInf/Amt/InstdAmt") {
@@ -68,8 +68,8 @@ fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
                 }
                 continue;
             }
-            Token::End => return Ok((orders, last_day)),
-            Token::Close => {}
+            XmlToken::End => return Ok((orders, last_day)),
+            XmlToken::Close => {}
         }
         let text = xml.text().trim();
         let field = path.strip_prefix("/Document/CstmrCdtTrfInitn/PmtInf").unwrap_or("outside");

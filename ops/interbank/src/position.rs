@@ -8,14 +8,14 @@
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::ledger::{SchemeLedger, SettlementPosition};
-use crate::payment::signed;
-use crate::store::locked;
+use crate::payment::to_signed_amount;
+use crate::store::lock_ignoring_poison;
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::Instant;
 
 #[derive(Default)]
-struct Admissions {
+struct AdmissionState {
     reading: Option<(Instant, SettlementPosition)>,
     /// The admitted payments whose reservation has no result yet, and their sum.
     in_flight: HashMap<PaymentId, i128>,
@@ -28,12 +28,12 @@ struct Admissions {
 /// Admits outgoing payments. See the module documentation.
 #[derive(Default)]
 pub(crate) struct PositionLimit {
-    admissions: Mutex<Admissions>,
+    admissions: Mutex<AdmissionState>,
     is_reading: tokio::sync::Mutex<()>,
 }
 
-impl Admissions {
-    fn add(&mut self, id: PaymentId, amount: i128) {
+impl AdmissionState {
+    fn add_in_flight(&mut self, id: PaymentId, amount: i128) {
         if self.in_flight.insert(id, amount).is_none() {
             self.in_flight_sum += amount;
         }
@@ -44,7 +44,7 @@ impl Admissions {
         let unread = self.in_flight_sum + self.reserved_sum - self.reserved_sum_read;
         let fits = (position.posted - position.reserved - unread).saturating_add(limit) >= amount;
         if fits {
-            self.add(id, amount);
+            self.add_in_flight(id, amount);
         }
         fits
     }
@@ -52,14 +52,20 @@ impl Admissions {
 
 impl PositionLimit {
     /// Returns whether the payment fits within the limit, and if so counts it until [`Self::finish`].
-    pub(crate) async fn admit(
+    pub(crate) async fn try_admit(
         &self,
         ledger: &SchemeLedger,
         id: PaymentId,
         amount: u128,
         limit: u128,
     ) -> Result<bool, InterbankError> {
-        let try_add = || locked(&self.admissions).try_add(id, signed(amount), signed(limit));
+        let try_add = || {
+            lock_ignoring_poison(&self.admissions).try_add(
+                id,
+                to_signed_amount(amount),
+                to_signed_amount(limit),
+            )
+        };
         if try_add() {
             return Ok(true);
         }
@@ -68,13 +74,13 @@ impl PositionLimit {
     }
 
     /// Counts a payment that was admitted before a restart.
-    pub(crate) fn resume(&self, id: PaymentId, amount: u128) {
-        locked(&self.admissions).add(id, signed(amount));
+    pub(crate) fn restore_admission(&self, id: PaymentId, amount: u128) {
+        lock_ignoring_poison(&self.admissions).add_in_flight(id, to_signed_amount(amount));
     }
 
     /// Records the result of a payment's reservation.
     pub(crate) fn finish(&self, id: PaymentId, is_reserved: bool) {
-        let mut admissions = locked(&self.admissions);
+        let mut admissions = lock_ignoring_poison(&self.admissions);
         if let Some(amount) = admissions.in_flight.remove(&id) {
             admissions.in_flight_sum -= amount;
             admissions.reserved_sum += if is_reserved { amount } else { 0 };
@@ -86,19 +92,19 @@ impl PositionLimit {
         let called = Instant::now();
         let _is_reading = self.is_reading.lock().await;
         let (reading, reserved_sum) = {
-            let admissions = locked(&self.admissions);
+            let admissions = lock_ignoring_poison(&self.admissions);
             (admissions.reading, admissions.reserved_sum)
         };
         if reading.is_none_or(|(began, _)| began <= called) {
-            let reading = (Instant::now(), ledger.position().await?);
-            let mut admissions = locked(&self.admissions);
+            let reading = (Instant::now(), ledger.fetch_settlement_position().await?);
+            let mut admissions = lock_ignoring_poison(&self.admissions);
             (admissions.reading, admissions.reserved_sum_read) = (Some(reading), reserved_sum);
         }
         Ok(())
     }
 
     /// Returns the latest reading.
-    pub(crate) fn position(&self) -> SettlementPosition {
-        locked(&self.admissions).reading.map(|(_, position)| position).unwrap_or_default()
+    pub(crate) fn latest_position(&self) -> SettlementPosition {
+        lock_ignoring_poison(&self.admissions).reading.map(|(_, position)| position).unwrap_or_default()
     }
 }

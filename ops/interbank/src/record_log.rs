@@ -2,7 +2,7 @@
 //!
 //! A record's id is derived from the log's name and the record's position. The ledger accepts each id once, so an
 //! append is a compare-and-swap: of two writers that have read the same records, one succeeds and the other gets
-//! [`Appended::Conflict`]. Transfers that are linked to a record are posted with it or not at all.
+//! [`AppendOutcome::Conflict`]. Transfers that are linked to a record are posted with it or not at all.
 //!
 //! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position once
 //! the accounts are open again, but never so many that readers would miss the next record.
@@ -21,7 +21,7 @@ const WINDOW_MIN: u64 = 2 * GAP_MAX;
 const WINDOW_MAX: u64 = 4_096;
 
 /// Returns 128 bits of the SHA-256 hash of a list of fields. Stored ids depend on it, so it must never change.
-pub(crate) fn digest(fields: &[&[u8]]) -> u128 {
+pub(crate) fn hash_fields(fields: &[&[u8]]) -> u128 {
     let mut hasher = Sha256::new();
     for field in fields {
         hasher.update((field.len() as u64).to_be_bytes());
@@ -31,14 +31,14 @@ pub(crate) fn digest(fields: &[&[u8]]) -> u128 {
 }
 
 /// Returns the upper and the lower half of a value.
-pub(crate) fn halves(value: u128) -> (u64, u64) {
+pub(crate) fn split_high_low(value: u128) -> (u64, u64) {
     let lower = |value: u128| u64::try_from(value & u128::from(u64::MAX)).unwrap_or_default();
     (lower(value >> 64), lower(value))
 }
 
 /// Returns the customer to whom an account id belongs.
-pub(crate) fn customer_of(account: u128) -> u64 {
-    match halves(account) {
+pub(crate) fn account_customer_number(account: u128) -> u64 {
+    match split_high_low(account) {
         (0, customer) | (customer, _) => customer,
     }
 }
@@ -64,7 +64,7 @@ impl RecordLedger for fen_ledger::Ledger {
 
 /// The result of [`RecordLog::append`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Appended {
+pub(crate) enum AppendOutcome {
     /// The record and its linked transfers were posted at this time.
     Done(Timestamp),
     /// The position is taken. Read the log and decide again.
@@ -93,21 +93,22 @@ impl RecordLog {
 
     /// A cluster routes a transfer between the bank's own accounts by the exclusive or of its id's halves.
     fn id(&self, position: u64) -> TransferId {
-        let (hash, _) = halves(digest(&[b"record", &self.name.to_be_bytes(), &position.to_be_bytes()]));
+        let (hash, _) =
+            split_high_low(hash_fields(&[b"record", &self.name.to_be_bytes(), &position.to_be_bytes()]));
         TransferId::new(u128::from(hash) << 64 | u128::from(hash ^ self.customer))
     }
 
     /// Returns the records after the cursor, and advances it.
     pub(crate) fn read(&mut self, ledger: &dyn Connection) -> Result<Vec<Transfer>, ConnectionError> {
-        self.read_with(&|ids| ledger.transfers(ids))
+        self.read_with_lookup(&|ids| ledger.transfers(ids))
     }
 
     /// Like [`Self::read`], for a log between two accounts of which every shard holds a part. It needs only one shard.
     pub(crate) fn read_local(&mut self, ledger: &dyn RecordLedger) -> Result<Vec<Transfer>, ConnectionError> {
-        self.read_with(&|ids| ledger.records(ids))
+        self.read_with_lookup(&|ids| ledger.records(ids))
     }
 
-    fn read_with(&mut self, look_up: RecordLookup<'_>) -> Result<Vec<Transfer>, ConnectionError> {
+    fn read_with_lookup(&mut self, look_up: RecordLookup<'_>) -> Result<Vec<Transfer>, ConnectionError> {
         let (mut records, mut window) = (Vec::new(), WINDOW_MIN);
         loop {
             let positions = self.next..self.next + window;
@@ -131,7 +132,7 @@ impl RecordLog {
         ledger: &dyn Connection,
         record: &Transfer,
         linked: &[Transfer],
-    ) -> Result<Appended, ConnectionError> {
+    ) -> Result<AppendOutcome, ConnectionError> {
         let mut chain = [std::slice::from_ref(record), linked].concat();
         for transfer in &mut chain[..linked.len()] {
             transfer.flags = transfer.flags.with(TransferFlags::LINKED);
@@ -150,7 +151,7 @@ impl RecordLog {
             match cause.map(|(index, outcome)| (index, outcome.status, outcome.timestamp)) {
                 Some((0, Status::Created, timestamp)) => {
                     self.next = position + 1;
-                    return Ok(Appended::Done(timestamp));
+                    return Ok(AppendOutcome::Done(timestamp));
                 }
                 Some((0, Status::IdAlreadyFailed, _)) => {
                     let accounts =
@@ -162,9 +163,9 @@ impl RecordLog {
                         return Err(rejected(&"one of them is closed or missing"));
                     }
                 }
-                Some((0, status, _)) if is_taken(status) => return Ok(Appended::Conflict),
+                Some((0, status, _)) if is_taken(status) => return Ok(AppendOutcome::Conflict),
                 Some((0, status, _)) => return Err(rejected(&status)),
-                Some((_, status, _)) => return Ok(Appended::Rejected(status)),
+                Some((_, status, _)) => return Ok(AppendOutcome::Rejected(status)),
                 None => {
                     return Err(ConnectionError::Unreachable("a chain failed without a cause".to_owned()));
                 }

@@ -14,7 +14,7 @@ pub use file::ProfileError;
 pub use profile::{
     AccountFormat, AgentFormat, Profile, RejectionFormat, Screening, SettlementOutcome, Statuses,
 };
-pub use timing::{Cycle, Cycles, RecallPeriod, RecallRules, SchemeClock};
+pub use timing::{Cycles, RecallPeriod, RecallRules, SchemeClock, SettlementCycle};
 
 // Short names, for use as `scheme::Outcome`.
 pub use {SchemeClock as Clock, SettlementOutcome as Outcome};

@@ -22,18 +22,18 @@ mod routes;
 mod tests;
 
 pub use crate::cards::{ApiError, ApiRequest};
-pub use routes::request;
+pub use routes::build_screening_request;
 
 use crate::cipher::StateCipher;
-use crate::record_log::customer_of;
-use alerts::{AlertSubject, CustomerAlerts, alert_for, screen_customers};
-use cases::{Alert, Cases, ScreeningCase};
+use crate::record_log::account_customer_number;
+use alerts::{AlertSubject, CustomerAlerts, alert_unless_clear, screen_customers};
+use cases::{Alert, CaseStore, ScreeningCase};
 use fen_book::AccountId;
 use fen_connection::Connection;
 use fen_customers::CustomerFile;
-use fen_screening::{Name, SCORE_MAX, score};
+use fen_screening::{PreparedName, SCORE_MAX, match_score};
 use jiff::Timestamp;
-use lists::{ListChange, Lists, Registry};
+use lists::{ListChange, ListRegistry, LoadedLists};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -90,7 +90,7 @@ pub struct PaymentParties<'a> {
 
 /// The result of screening a payment, from the least to the most severe.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Verdict {
+pub enum ScreeningVerdict {
     /// The payment may proceed.
     Clear,
     /// The payment must wait for a decision.
@@ -107,7 +107,7 @@ pub enum Verdict {
     NoList,
 }
 
-impl Verdict {
+impl ScreeningVerdict {
     fn name(&self) -> &'static str {
         match self {
             Self::Clear => "clear",
@@ -119,7 +119,7 @@ impl Verdict {
 }
 
 /// The last complete screening of all customers by this process.
-struct Rescreening {
+struct CompletedRescreening {
     lists: BTreeMap<String, String>,
     started_at: Timestamp,
     customers: Vec<u64>,
@@ -128,8 +128,8 @@ struct Rescreening {
 
 struct ScreeningState {
     /// The lists in force, or the reason why there are none.
-    lists: Result<Arc<Lists>, String>,
-    rescreening: Option<Rescreening>,
+    lists: Result<Arc<LoadedLists>, String>,
+    rescreening: Option<CompletedRescreening>,
     is_rescreening_requested: bool,
     rescreening_error: Option<String>,
     /// The time, in seconds, before which background work pauses after a failure.
@@ -138,29 +138,29 @@ struct ScreeningState {
 
 impl ScreeningState {
     /// Returns the last rescreening if it used the lists in force and is younger than `days`.
-    fn rescreening_within(&self, days: i64, now: Timestamp) -> Option<&Rescreening> {
-        let hashes = self.lists.as_ref().ok()?.manifest.hashes();
+    fn rescreening_within(&self, days: i64, now: Timestamp) -> Option<&CompletedRescreening> {
+        let hashes = self.lists.as_ref().ok()?.manifest.list_hashes();
         let is_recent =
-            |last: &Rescreening| now.as_second() - last.started_at.as_second() < days * DAY_SECONDS;
+            |last: &CompletedRescreening| now.as_second() - last.started_at.as_second() < days * DAY_SECONDS;
         self.rescreening.as_ref().filter(|last| last.lists == hashes && is_recent(last))
     }
 }
 
 /// The screening service.
-pub struct Screening {
+pub struct ScreeningService {
     config: ScreeningConfig,
     bank: ScreenedBank,
     /// Locked while the lists change, and before `state`.
-    registry: Mutex<Registry>,
+    registry: Mutex<ListRegistry>,
     state: Mutex<ScreeningState>,
-    cases: Mutex<Cases>,
+    cases: Mutex<CaseStore>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn now() -> String {
+fn now_rfc3339() -> String {
     format!("{:.0}", Timestamp::now())
 }
 
@@ -169,22 +169,22 @@ fn storage_error(path: &Path, error: &dyn Display) -> ApiError {
 }
 
 /// Returns whether an alert repeats a case on the customer's own name.
-fn repeats(alert: &Alert, own: &ScreeningCase) -> bool {
+fn alert_repeats_case(alert: &Alert, own: &ScreeningCase) -> bool {
     alert.entries == own.alert.entries
-        && score(&Name::new(&alert.name), &Name::new(&own.alert.name)) == SCORE_MAX
+        && match_score(&PreparedName::new(&alert.name), &PreparedName::new(&own.alert.name)) == SCORE_MAX
 }
 
-impl Screening {
+impl ScreeningService {
     /// Opens the service on a directory, and loads the lists in force. Invalid lists are not an error, but a
-    /// [`Verdict::NoList`].
+    /// [`ScreeningVerdict::NoList`].
     pub(crate) fn open(
         config: &ScreeningConfig,
         directory: &Path,
         cipher: Arc<StateCipher>,
         bank: ScreenedBank,
     ) -> Result<Self, ApiError> {
-        let registry = Registry::open(directory.join("lists"))?;
-        let cases = Mutex::new(Cases::open(directory.join("cases"), cipher)?);
+        let registry = ListRegistry::open(directory.join("lists"))?;
+        let cases = Mutex::new(CaseStore::open(directory.join("cases"), cipher)?);
         let lists = registry.load(&bank).map(Arc::new).map_err(|error| error.to_string());
         let state = ScreeningState {
             lists,
@@ -203,7 +203,7 @@ impl Screening {
     }
 
     /// Returns the lists in force, or the reason why payments cannot be screened.
-    fn valid_lists(&self, state: &ScreeningState, now: Timestamp) -> Result<Arc<Lists>, String> {
+    fn valid_lists(&self, state: &ScreeningState, now: Timestamp) -> Result<Arc<LoadedLists>, String> {
         let lists = state.lists.clone()?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
@@ -222,14 +222,18 @@ impl Screening {
 
     /// Screens a payment, and opens a case for each name that is not clear. It can be called again to learn whether the
     /// cases have been decided.
-    pub fn check(&self, parties: &PaymentParties<'_>) -> Result<Verdict, ApiError> {
-        self.check_at(parties, Timestamp::now())
+    pub fn screen_payment(&self, parties: &PaymentParties<'_>) -> Result<ScreeningVerdict, ApiError> {
+        self.screen_payment_at(parties, Timestamp::now())
     }
 
-    fn check_at(&self, parties: &PaymentParties<'_>, now: Timestamp) -> Result<Verdict, ApiError> {
-        let customer = parties.account.map(|account| customer_of(account.get()));
-        let state = lock(&self.state);
-        let Ok(lists) = self.valid_lists(&state, now) else { return Ok(Verdict::NoList) };
+    fn screen_payment_at(
+        &self,
+        parties: &PaymentParties<'_>,
+        now: Timestamp,
+    ) -> Result<ScreeningVerdict, ApiError> {
+        let customer = parties.account.map(|account| account_customer_number(account.get()));
+        let state = lock_ignoring_poison(&self.state);
+        let Ok(lists) = self.valid_lists(&state, now) else { return Ok(ScreeningVerdict::NoList) };
         // The second day leaves time for the daily rescreening to finish.
         let is_screened = |customer| {
             state
@@ -242,14 +246,14 @@ impl Screening {
         let subject = AlertSubject { customer, payment: Some((parties.payment, parties.counterparty)) };
         let mut alerts: Vec<Alert> = names
             .iter()
-            .filter_map(|name| alert_for(&lists, subject, name, &lists.screener.screen(name)))
+            .filter_map(|name| alert_unless_clear(&lists, subject, name, &lists.screener.screen(name)))
             .collect();
-        let mut cases = lock(&self.cases);
-        let mut verdict = Verdict::Clear;
-        for own in customer.into_iter().flat_map(|customer| cases.of_customer(customer)) {
+        let mut cases = lock_ignoring_poison(&self.cases);
+        let mut verdict = ScreeningVerdict::Clear;
+        for own in customer.into_iter().flat_map(|customer| cases.cases_for_customer(customer)) {
             verdict = verdict.max(own.verdict());
             // The customer's case covers their name once. A second party with the same name is another person.
-            if let Some(index) = alerts.iter().position(|alert| repeats(alert, own)) {
+            if let Some(index) = alerts.iter().position(|alert| alert_repeats_case(alert, own)) {
                 alerts.remove(index);
             }
         }
@@ -259,31 +263,31 @@ impl Screening {
     }
 
     fn change_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
-        let registry = lock(&self.registry);
+        let registry = lock_ignoring_poison(&self.registry);
         let may_restart = !self.config.required_lists.is_empty();
-        let changed = registry.change(&self.bank, &ListChange { name, file, caller, may_restart });
+        let changed = registry.apply_list_change(&self.bank, &ListChange { name, file, caller, may_restart });
         // After any other error, the ledger may have the change.
         if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
-            self.reload(&registry);
+            self.reload_lists(&registry);
         }
         changed
     }
 
-    fn reload(&self, registry: &Registry) {
+    fn reload_lists(&self, registry: &ListRegistry) {
         let lists = registry.load(&self.bank).map(Arc::new).map_err(|error| error.to_string());
-        let mut state = lock(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_SECONDS };
         state.lists = lists;
     }
 
     /// Does the background work: rescreens all customers after a start, after a change of the lists, and daily. Call it
     /// about once a second from one thread. It blocks while it rescreens.
-    pub fn tick(&self) -> Result<(), ApiError> {
-        self.tick_at(Timestamp::now())
+    pub fn rescreen_if_due(&self) -> Result<(), ApiError> {
+        self.rescreen_if_due_at(Timestamp::now())
     }
 
-    fn tick_at(&self, now: Timestamp) -> Result<(), ApiError> {
-        let mut state = lock(&self.state);
+    fn rescreen_if_due_at(&self, now: Timestamp) -> Result<(), ApiError> {
+        let mut state = lock_ignoring_poison(&self.state);
         let is_due = state.rescreening_within(1, now).is_none() && now.as_second() >= state.retry_at;
         if !std::mem::take(&mut state.is_rescreening_requested) && !is_due {
             return Ok(());
@@ -291,21 +295,21 @@ impl Screening {
         let lists = state.lists.clone();
         drop(state);
         let Ok(lists) = lists else {
-            self.reload(&lock(&self.registry));
+            self.reload_lists(&lock_ignoring_poison(&self.registry));
             return Ok(());
         };
         let result = screen_customers(&lists, &*self.bank.customers).and_then(
             |CustomerAlerts { customers, alerts }| {
-                let rescreening = Rescreening {
-                    lists: lists.manifest.hashes(),
+                let rescreening = CompletedRescreening {
+                    lists: lists.manifest.list_hashes(),
                     started_at: now,
                     customers,
                     alerts: alerts.len(),
                 };
-                lock(&self.cases).replace_standing(alerts).map(|()| rescreening)
+                lock_ignoring_poison(&self.cases).replace_standing(alerts).map(|()| rescreening)
             },
         );
-        let mut state = lock(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         state.rescreening_error = result.as_ref().err().map(ToString::to_string);
         state.retry_at = if result.is_ok() { 0 } else { now.as_second() + RETRY_SECONDS };
         state.rescreening = Some(result?);
@@ -313,12 +317,12 @@ impl Screening {
     }
 
     /// Returns the lists in force, the last rescreening, and the number of cases that wait for a decision.
-    pub fn status(&self) -> Value {
-        let cases = lock(&self.cases);
+    pub fn status_json(&self) -> Value {
+        let cases = lock_ignoring_poison(&self.cases);
         let open_cases =
-            cases.all().filter(|case| matches!(cases.status_of(case), "open" | "proposed")).count();
+            cases.all().filter(|case| matches!(cases.case_status(case), "open" | "proposed")).count();
         drop(cases);
-        let (state, now) = (lock(&self.state), Timestamp::now());
+        let (state, now) = (lock_ignoring_poison(&self.state), Timestamp::now());
         let problem = self.valid_lists(&state, now).err();
         let last = state.rescreening.as_ref();
         json!({

@@ -2,14 +2,14 @@
 //! a signal. Stopping is never graceful, because a kill at any point must be safe anyway.
 
 use crate::api::{ActiveServices, InterbankApi};
-use crate::cards::Cards;
+use crate::cards::CardService;
 use crate::cipher::StateCipher;
 use crate::config::{InterbankConfig, PaymentRules, bank_key};
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
 use crate::http::{self, TlsIdentity};
 use crate::ledger::SchemeLedger;
-use crate::screening::{ScreenedBank, Screening};
+use crate::screening::{ScreenedBank, ScreeningService};
 use crate::store::{PaymentStore, SCHEME_SETTINGS_KEY, StoreTable};
 use crate::transport::SchemeTransport;
 use fen_api::{Client, ClientOptions, ClientSecurity, Network, Token};
@@ -50,16 +50,16 @@ pub(crate) async fn run(config: InterbankConfig) -> Result<(), InterbankError> {
 }
 
 async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
-    let (rules, transport) = (Arc::new(config.rules()?), SchemeTransport::new(&config.transport)?);
+    let (rules, transport) =
+        (Arc::new(config.load_payment_rules()?), SchemeTransport::new(&config.transport)?);
     let client = connect(&config)?;
     let network = Arc::new(Network::on(Handle::current(), client.clone()));
-    let cards = config.cards.as_ref().map(|cards| Cards::new(cards, network.clone()));
+    let cards = config.cards.as_ref().map(|cards| CardService::new(cards, network.clone()));
     let api = Arc::new(InterbankApi { users: config.user.clone(), active: OnceLock::new() });
-    let tls = config
-        .tls
-        .as_ref()
-        .map(|tls| http::acceptor(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None));
-    http::serve(config.listen, tls.transpose()?, api.clone().router()).await?;
+    let tls = config.tls.as_ref().map(|tls| {
+        http::build_tls_acceptor(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None)
+    });
+    http::serve(config.listen, tls.transpose()?, api.clone().into_router()).await?;
 
     let store = wait_for_store(&config).await?;
     check_settings(&store, &rules).await?;
@@ -68,7 +68,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
         currency: LedgerCode::new(rules.currency.number()),
         accounts: rules.accounts,
     };
-    while let Err(error) = ledger.prepare().await {
+    while let Err(error) = ledger.ensure_scheme_accounts().await {
         if !matches!(error, InterbankError::Unavailable(_)) {
             return Err(error);
         }
@@ -86,7 +86,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     api.active.get_or_init(|| Arc::new(ActiveServices { engine: engine.clone(), cards }));
     tracing::info!(scheme = engine.rules.profile.name, listen = %config.listen, "ready");
     loop {
-        if let Some(failure) = engine.store.failure() {
+        if let Some(failure) = engine.store.fatal_error() {
             return Err(InterbankError::unavailable(config.state.display(), failure));
         }
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
@@ -94,7 +94,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
 }
 
 async fn wait_for_store(config: &InterbankConfig) -> Result<PaymentStore, InterbankError> {
-    let keys = config.keys()?;
+    let keys = config.load_keys()?;
     if keys.is_none() {
         tracing::warn!(
             "anyone who can read the state directory can decrypt it: the configuration has no `key`"
@@ -132,8 +132,8 @@ async fn check_settings(store: &PaymentStore, rules: &PaymentRules) -> Result<()
         )),
         None => {
             store
-                .commit(vec![StoreTable::Settings.put(SCHEME_SETTINGS_KEY, settings.into_bytes())])
-                .durable()
+                .commit(vec![StoreTable::Settings.put_write(SCHEME_SETTINGS_KEY, settings.into_bytes())])
+                .wait_until_durable()
                 .await
         }
     }
@@ -144,7 +144,7 @@ async fn start_screening(
     rules: &Arc<PaymentRules>,
     network: Arc<Network>,
     cipher: Arc<StateCipher>,
-) -> Result<Option<Arc<Screening>>, InterbankError> {
+) -> Result<Option<Arc<ScreeningService>>, InterbankError> {
     let Some(settings) = config.screening.clone() else {
         tracing::warn!("payments are not screened: the configuration has no table [screening]");
         return Ok(None);
@@ -154,17 +154,18 @@ async fn start_screening(
         ledger: network.clone(),
         customers: network,
         registry: [rules.accounts.in_doubt, rules.accounts.suspense],
-        account_of: Box::new(move |number| rules.account(number)),
+        account_of: Box::new(move |number| rules.resolve_account_number(number)),
     };
     let opened =
-        tokio::task::spawn_blocking(move || Screening::open(&settings, &directory, cipher, bank)).await;
+        tokio::task::spawn_blocking(move || ScreeningService::open(&settings, &directory, cipher, bank))
+            .await;
     let opened = opened.map_err(|error| InterbankError::unavailable("screening", error))?;
     let screening = Arc::new(opened.map_err(|error| InterbankError::unavailable("screening", error))?);
     let background = screening.clone();
     std::thread::Builder::new().spawn(move || {
         let mut last_error = None;
         loop {
-            let error = background.tick().err().map(|error| error.to_string());
+            let error = background.rescreen_if_due().err().map(|error| error.to_string());
             if let Some(error) = error.as_ref().filter(|_| error != last_error) {
                 tracing::warn!(error, "screening");
             }

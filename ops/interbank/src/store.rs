@@ -40,7 +40,7 @@ const COPIED_VALUES_MAX: usize = 256;
 pub(crate) const SCHEME_SETTINGS_KEY: &[u8] = b"scheme";
 
 /// Locks a mutex whose data stays consistent if a holder panics.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -70,16 +70,16 @@ pub(crate) enum StoreTable {
 }
 
 impl StoreTable {
-    fn key(self, key: &[u8]) -> Vec<u8> {
+    fn prefixed_key(self, key: &[u8]) -> Vec<u8> {
         [&[self as u8], key].concat()
     }
 
-    pub(crate) fn put(self, key: &[u8], value: Vec<u8>) -> StoreWrite {
-        StoreWrite { key: self.key(key), value: Some(value) }
+    pub(crate) fn put_write(self, key: &[u8], value: Vec<u8>) -> StoreWrite {
+        StoreWrite { key: self.prefixed_key(key), value: Some(value) }
     }
 
     pub(crate) fn delete(self, key: &[u8]) -> StoreWrite {
-        StoreWrite { key: self.key(key), value: None }
+        StoreWrite { key: self.prefixed_key(key), value: None }
     }
 }
 
@@ -94,7 +94,7 @@ pub(crate) struct StoreWrite {
 pub(crate) struct PendingCommit(oneshot::Receiver<()>);
 
 impl PendingCommit {
-    pub(crate) async fn durable(self) -> Result<(), InterbankError> {
+    pub(crate) async fn wait_until_durable(self) -> Result<(), InterbankError> {
         self.0
             .await
             .map_err(|_| InterbankError::unavailable("state directory", "the journal cannot be written"))
@@ -174,8 +174,8 @@ impl PaymentStore {
         let ((queue, commits), (running, stopped)) = (mpsc::channel(), mpsc::channel());
         let (writer, indexer) = (files.clone(), files.clone());
         let threads = vec![
-            thread::Builder::new().spawn(move || writer.record(writer.write(&commits)))?,
-            thread::Builder::new().spawn(move || indexer.record(indexer.maintain_index(&stopped)))?,
+            thread::Builder::new().spawn(move || writer.record_failure(writer.write(&commits)))?,
+            thread::Builder::new().spawn(move || indexer.record_failure(indexer.maintain_index(&stopped)))?,
         ];
         Ok(Some(Self { files, senders: Some((queue, running)), threads, _lock: lock }))
     }
@@ -191,28 +191,28 @@ impl PaymentStore {
     }
 
     /// Returns the error that stopped the store, if any.
-    pub(crate) fn failure(&self) -> Option<&str> {
+    pub(crate) fn fatal_error(&self) -> Option<&str> {
         self.files.failure.get().map(String::as_str)
     }
 
     pub(crate) fn get(&self, table: StoreTable, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let key = table.key(key);
-        let record = self.files.location(&key)?.map(|location| self.files.journal.read(location));
+        let key = table.prefixed_key(key);
+        let record = self.files.find_value_location(&key)?.map(|location| self.files.journal.read(location));
         record.map(|record| self.files.cipher.decrypt(&key, record?)).transpose()
     }
 
     /// Returns up to `limit` keys in order, beginning at `from`, that start with `prefix`.
-    pub(crate) fn keys(
+    pub(crate) fn scan_keys(
         &self,
         table: StoreTable,
         prefix: &[u8],
         from: &[u8],
         limit: usize,
     ) -> io::Result<Vec<Vec<u8>>> {
-        let (prefix, from) = (table.key(prefix), table.key(from.max(prefix)));
+        let (prefix, from) = (table.prefixed_key(prefix), table.prefixed_key(from.max(prefix)));
         let mut is_present = BTreeMap::new();
         {
-            let recent = locked(&self.files.recent);
+            let recent = lock_ignoring_poison(&self.files.recent);
             for changes in [&*recent.moving, &recent.newest] {
                 let range = changes.range(from.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
                 is_present.extend(range.map(|(key, location)| (key.clone(), location.is_some())));
@@ -230,7 +230,7 @@ impl PaymentStore {
     }
 
     pub(crate) fn all_keys(&self, table: StoreTable) -> io::Result<Vec<Vec<u8>>> {
-        self.keys(table, b"", b"", usize::MAX)
+        self.scan_keys(table, b"", b"", usize::MAX)
     }
 
     /// Returns the directory's data key, for files other than the journal.
@@ -241,7 +241,7 @@ impl PaymentStore {
     /// Returns the end of the part of the journal that was written before `before_ms` and can be deleted, if any.
     pub(crate) fn expired_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
         // Without this, the last segment of an idle service would never end.
-        self.files.append(&mut locked(&self.files.end), &[], now_ms)?;
+        self.files.append(&mut lock_ignoring_poison(&self.files.end), &[], now_ms)?;
         Ok(self.files.journal.expired_end(before_ms))
     }
 
@@ -249,9 +249,11 @@ impl PaymentStore {
     pub(crate) fn delete_before(&self, expired_end: u64, needed: &[(StoreTable, Vec<u8>)]) -> io::Result<()> {
         let files = &*self.files;
         for keys in needed.chunks(COPIED_VALUES_MAX) {
-            let (mut end, mut entries) = (locked(&files.end), Vec::new());
-            for key in keys.iter().map(|(table, key)| table.key(key)) {
-                if let Some(old) = files.location(&key)?.filter(|location| location.position < expired_end) {
+            let (mut end, mut entries) = (lock_ignoring_poison(&files.end), Vec::new());
+            for key in keys.iter().map(|(table, key)| table.prefixed_key(key)) {
+                if let Some(old) =
+                    files.find_value_location(&key)?.filter(|location| location.position < expired_end)
+                {
                     journal::encode(&mut entries, &key, Some(&files.journal.read(old)?))?;
                 }
             }
@@ -259,7 +261,7 @@ impl PaymentStore {
         }
         files.update_index()?;
         let mut forget = |changes: Vec<KeyChange>| {
-            let _index = locked(&files.indexed);
+            let _index = lock_ignoring_poison(&files.indexed);
             for (key, _) in changes {
                 if files.indexed_location(&key)?.is_some_and(|location| location.position < expired_end) {
                     files.index.remove(key)?;
@@ -291,7 +293,7 @@ fn write_index(index: &sled::Db, key: &[u8], location: Option<ValueLocation>) ->
 }
 
 impl StoreFiles {
-    fn record(&self, result: io::Result<()>) {
+    fn record_failure(&self, result: io::Result<()>) {
         if let Err(error) = result {
             self.failure.get_or_init(|| error.to_string());
         }
@@ -301,9 +303,9 @@ impl StoreFiles {
         Ok(self.index.get(key)?.and_then(|bytes| ValueLocation::from_bytes(&bytes)))
     }
 
-    fn location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
+    fn find_value_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
         let recent = {
-            let recent = locked(&self.recent);
+            let recent = lock_ignoring_poison(&self.recent);
             recent.newest.get(key).or_else(|| recent.moving.get(key)).copied()
         };
         recent.map_or_else(|| self.indexed_location(key), Ok)
@@ -314,11 +316,11 @@ impl StoreFiles {
         if let Some(failure) = self.failure.get() {
             return Err(io::Error::other(failure.clone()));
         }
-        let changes = self.journal.writable(*end, now_ms).and_then(|segment| {
+        let changes = self.journal.writable_segment(*end, now_ms).and_then(|segment| {
             if entries.is_empty() { Ok(Vec::new()) } else { journal::append(&segment, end, entries) }
         });
         let changes = changes.inspect_err(|error| drop(self.failure.set(error.to_string())))?;
-        let mut recent = locked(&self.recent);
+        let mut recent = lock_ignoring_poison(&self.recent);
         recent.newest.extend(changes);
         recent.end = *end;
         Ok(())
@@ -340,7 +342,7 @@ impl StoreFiles {
                     break;
                 }
             }
-            self.append(&mut locked(&self.end), &entries, now_ms())?;
+            self.append(&mut lock_ignoring_poison(&self.end), &entries, now_ms())?;
             for done in waiting {
                 let _nobody_waits = done.send(());
             }
@@ -357,9 +359,9 @@ impl StoreFiles {
 
     /// Moves the recent changes to the index. After a failure, the store has failed.
     fn update_index(&self) -> io::Result<()> {
-        let mut indexed = locked(&self.indexed);
+        let mut indexed = lock_ignoring_poison(&self.indexed);
         let (moving, end) = {
-            let mut recent = locked(&self.recent);
+            let mut recent = lock_ignoring_poison(&self.recent);
             if recent.end == *indexed || self.failure.get().is_some() {
                 return self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())));
             }
@@ -374,7 +376,7 @@ impl StoreFiles {
             Ok(self.index.flush().map(drop)?)
         };
         write().inspect_err(|error| drop(self.failure.set(error.to_string())))?;
-        locked(&self.recent).moving = Arc::default();
+        lock_ignoring_poison(&self.recent).moving = Arc::default();
         *indexed = end;
         Ok(())
     }
@@ -390,10 +392,14 @@ mod tests {
         let store = PaymentStore::open(directory.path(), None).unwrap().unwrap();
         let mut segments = fs::read_dir(directory.path().join("journal")).unwrap();
         let (table, journal) = (StoreTable::Inbox, segments.next().unwrap().unwrap().path());
-        store.commit(vec![table.put(b"a", b"1".to_vec())]).durable().await.unwrap();
-        store.commit(vec![table.put(b"b", b"2".to_vec())]).durable().await.unwrap();
+        store.commit(vec![table.put_write(b"a", b"1".to_vec())]).wait_until_durable().await.unwrap();
+        store.commit(vec![table.put_write(b"b", b"2".to_vec())]).wait_until_durable().await.unwrap();
         let second = fs::read(&journal).unwrap().len();
-        store.commit(vec![table.delete(b"a"), table.put(b"c", b"3".to_vec())]).durable().await.unwrap();
+        store
+            .commit(vec![table.delete(b"a"), table.put_write(b"c", b"3".to_vec())])
+            .wait_until_durable()
+            .await
+            .unwrap();
         assert_eq!(store.all_keys(table).unwrap(), [b"b", b"c"]);
         assert!(PaymentStore::open(directory.path(), None).unwrap().is_none(), "a second instance must wait");
         (fs::read(&journal).unwrap(), second)
@@ -422,7 +428,7 @@ mod tests {
         let open = || PaymentStore::open(directory.path(), None).map(Option::unwrap);
         let store = open().unwrap();
         for day in 1..=3_u8 {
-            store.commit(vec![table.put(&[day], vec![day])]).durable().await.unwrap();
+            store.commit(vec![table.put_write(&[day], vec![day])]).wait_until_durable().await.unwrap();
             store.expired_end(0, now_ms() + i64::from(day) * 100_000_000).unwrap();
         }
         drop(store);

@@ -57,33 +57,33 @@ struct WatchedPayment {
 
 /// See the module documentation.
 #[derive(Default)]
-pub(crate) struct Watchlist {
+pub(crate) struct PaymentWatchlist {
     payments: BTreeMap<PaymentId, WatchedPayment>,
     timers: BTreeSet<(i64, PaymentId)>,
 }
 
-impl Watchlist {
+impl PaymentWatchlist {
     pub(crate) fn contains(&self, id: PaymentId) -> bool {
         self.payments.contains_key(&id)
     }
 
     /// Records a payment's lists and its next timer.
     pub(crate) fn update(&mut self, payment: &PaymentRecord, due_ms: Option<i64>) {
-        self.schedule(payment.id, None);
+        self.set_timer(payment.id, None);
         if WorkList::any_contains(payment) {
             let is_listed = WorkList::ALL.map(|(list, ..)| list.contains(payment));
             let is_stalled = payment.follow_up.stalled.is_some();
             let problem = is_stalled.then(|| self.payments.get_mut(&payment.id)?.problem.take()).flatten();
             let watched = WatchedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem };
             self.payments.insert(payment.id, watched);
-            self.schedule(payment.id, due_ms);
+            self.set_timer(payment.id, due_ms);
         } else {
             self.payments.remove(&payment.id);
         }
     }
 
     /// Replaces a payment's timer.
-    pub(crate) fn schedule(&mut self, id: PaymentId, due_ms: Option<i64>) {
+    pub(crate) fn set_timer(&mut self, id: PaymentId, due_ms: Option<i64>) {
         let Some(watched) = self.payments.get_mut(&id) else { return };
         if let Some(old) = std::mem::replace(&mut watched.due_ms, due_ms) {
             self.timers.remove(&(old, id));
@@ -92,28 +92,28 @@ impl Watchlist {
     }
 
     /// Records a failure and schedules a retry, whose delay grows with the duration of the failure.
-    pub(crate) fn fail(&mut self, id: PaymentId, problem: String, now_ms: i64) {
+    pub(crate) fn record_failure(&mut self, id: PaymentId, problem: String, now_ms: i64) {
         let Some(watched) = self.payments.get_mut(&id) else { return };
         let since_ms = watched.problem.as_ref().map_or(now_ms, |(_, since_ms)| *since_ms);
         watched.problem = Some((problem, since_ms));
-        self.schedule(id, Some(now_ms + ((now_ms - since_ms) / 4).clamp(200, 30_000)));
+        self.set_timer(id, Some(now_ms + ((now_ms - since_ms) / 4).clamp(200, 30_000)));
     }
 
     /// Removes the earliest timer if it is due.
     pub(crate) fn pop_due(&mut self, now_ms: i64) -> Option<PaymentId> {
         let (_, id) = self.timers.first().copied().filter(|(due_ms, _)| *due_ms <= now_ms)?;
-        self.schedule(id, None);
+        self.set_timer(id, None);
         Some(id)
     }
 
     /// Returns the payments on a list in the order of their ids, each with the time when it was sent.
-    pub(crate) fn list(&self, list: WorkList) -> impl Iterator<Item = (PaymentId, i64)> {
+    pub(crate) fn payments_on_list(&self, list: WorkList) -> impl Iterator<Item = (PaymentId, i64)> {
         let listed = self.payments.iter().filter(move |(_, watched)| watched.is_listed[list as usize]);
         listed.map(|(id, watched)| (*id, watched.sent_ms))
     }
 
     /// Returns the payments whose action keeps failing, each with the error.
-    pub(crate) fn problems(&self) -> impl Iterator<Item = (PaymentId, &str)> {
+    pub(crate) fn failing_payments(&self) -> impl Iterator<Item = (PaymentId, &str)> {
         self.payments.iter().filter_map(|(id, watched)| Some((*id, watched.problem.as_ref()?.0.as_str())))
     }
 }

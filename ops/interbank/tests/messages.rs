@@ -4,9 +4,9 @@
 //! the written messages are also validated with `xmllint`, and the samples are read.
 
 use fen_interbank::iso::{
-    self, Account, Agent, Balance, Body, Entry, Kind, Limits, Message, Money, Original, Party, Reason,
-    Recall, RecallOutcome, Rejection, Resolution, Return, Statement, Status, StatusCode, StatusRequest,
-    Transfer,
+    self, Account, Agent, Entry, IsoMessageBody, Kind, Limits, Message, Money, OriginalReference, Party,
+    PaymentReturn, Reason, RecallOutcome, RecallRequest, RecallResolution, Rejection, Statement,
+    StatementBalance, Status, StatusCode, StatusRequest, Transfer,
 };
 use fen_interbank::scheme::Profile;
 use jiff::civil::date;
@@ -38,7 +38,7 @@ pub(crate) fn transfer(profile: &Profile) -> Transfer {
         debtor: Party {
             name: some("Zoë Müller 王"),
             account: Some(Account::parse("de89 3704 0044 0532 0130 00")),
-            agent: profile.agent(banks[0]),
+            agent: profile.agent_from_id(banks[0]),
             country: some("DE"),
             address: vec!["Hauptstraße 1".to_owned(), "Berlin".to_owned()],
         },
@@ -49,7 +49,7 @@ pub(crate) fn transfer(profile: &Profile) -> Transfer {
             } else {
                 "FR7630001007941234567890185"
             })),
-            agent: profile.agent(banks[1]),
+            agent: profile.agent_from_id(banks[1]),
             ..Party::default()
         },
         purpose: some("LOAN"),
@@ -58,7 +58,7 @@ pub(crate) fn transfer(profile: &Profile) -> Transfer {
     }
 }
 
-fn message(profile: &Profile, body: Body) -> Message {
+fn message(profile: &Profile, body: IsoMessageBody) -> Message {
     let Transfer { debtor, creditor, accepted, .. } = transfer(profile);
     let created = accepted.expect("the example has a timestamp");
     Message { id: "message-1".to_owned(), created, from: debtor.agent, to: creditor.agent, body }
@@ -76,8 +76,9 @@ fn statement(transfer: &Transfer) -> Statement {
         transaction_id: some("transaction"),
     };
     let pending = Entry { amount: transfer.amount.clone(), is_credit: true, ..Entry::default() };
-    let balance =
-        |is_credit| Some(Balance { amount: transfer.amount.clone(), is_credit, date: date(2026, 3, 2) });
+    let balance = |is_credit| {
+        Some(StatementBalance { amount: transfer.amount.clone(), is_credit, date: date(2026, 3, 2) })
+    };
     let (id, account) = ("day-1".to_owned(), "9001".to_owned());
     Statement { id, account, opening: balance(true), closing: balance(false), entries: vec![entry, pending] }
 }
@@ -95,31 +96,31 @@ fn examples(profile: &Profile) -> Vec<Message> {
         amount: amount.clone(),
         ..Transfer::default()
     };
-    let group = Original {
+    let group = OriginalReference {
         message_id: id.clone(),
         message_name: "pacs.008.001.08".to_owned(),
-        ..Original::default()
+        ..OriginalReference::default()
     };
     let mut bodies = vec![
-        Body::Transfers(vec![transfer.clone()]),
-        Body::Transfers(vec![minimal]),
-        Body::Statuses(vec![Status {
+        IsoMessageBody::Transfers(vec![transfer.clone()]),
+        IsoMessageBody::Transfers(vec![minimal]),
+        IsoMessageBody::Statuses(vec![Status {
             original: group,
             code: StatusCode::Rejected,
             reason: Some(reason.clone()),
             settlement_date: None,
         }]),
-        Body::Statements(vec![statement.clone()]),
-        Body::Notifications(vec![Statement { opening: None, closing: None, ..statement }]),
-        Body::Rejection(Rejection { reference: "message-1".to_owned(), reason: reason.clone() }),
+        IsoMessageBody::Statements(vec![statement.clone()]),
+        IsoMessageBody::Notifications(vec![Statement { opening: None, closing: None, ..statement }]),
+        IsoMessageBody::Rejection(Rejection { reference: "message-1".to_owned(), reason: reason.clone() }),
     ];
-    let full = Original::of("message-0", profile.message_name(Kind::Transfer), &transfer);
-    let bare = Original { transaction_id: Some(id.clone()), ..Original::default() };
+    let full = OriginalReference::from_transfer("message-0", profile.message_name(Kind::Transfer), &transfer);
+    let bare = OriginalReference { transaction_id: Some(id.clone()), ..OriginalReference::default() };
     for (original, reason) in [(full, reason), (bare, Reason::new("PROPRIETARY"))] {
         let status =
             Status { original: original.clone(), code: StatusCode::Settled, reason: None, settlement_date };
         let rejection = Status { code: StatusCode::Rejected, reason: Some(reason.clone()), ..status.clone() };
-        let resolution = |outcome| Resolution {
+        let resolution = |outcome| RecallResolution {
             id: id.clone(),
             recall_id: some("recall-1"),
             original: original.clone(),
@@ -127,19 +128,22 @@ fn examples(profile: &Profile) -> Vec<Message> {
             reason: Some(reason.clone()),
         };
         bodies.extend([
-            Body::Statuses(vec![status, rejection]),
-            Body::Resolutions(
+            IsoMessageBody::Statuses(vec![status, rejection]),
+            IsoMessageBody::Resolutions(
                 [RecallOutcome::Accepted, RecallOutcome::Pending, RecallOutcome::Rejected]
                     .map(resolution)
                     .to_vec(),
             ),
-            Body::StatusRequests(vec![StatusRequest { id: id.clone(), original: original.clone() }]),
-            Body::Recalls(vec![Recall {
+            IsoMessageBody::StatusRequests(vec![StatusRequest {
+                id: id.clone(),
+                original: original.clone(),
+            }]),
+            IsoMessageBody::Recalls(vec![RecallRequest {
                 id: id.clone(),
                 original: original.clone(),
                 reason: reason.clone(),
             }]),
-            Body::Returns(vec![Return {
+            IsoMessageBody::Returns(vec![PaymentReturn {
                 id: id.clone(),
                 original,
                 amount: amount.clone(),
@@ -157,7 +161,7 @@ fn xml(profile: &Profile, message: &Message) -> String {
 
 fn transfer_xml() -> String {
     let sepa = profile("sepa-instant");
-    xml(&sepa, &message(&sepa, Body::Transfers(vec![transfer(&sepa)])))
+    xml(&sepa, &message(&sepa, IsoMessageBody::Transfers(vec![transfer(&sepa)])))
 }
 
 fn read(text: &str) -> Result<Message, iso::ReadError> {
@@ -285,7 +289,7 @@ fn invalid_messages_are_rejected_with_their_id() {
         read(&valid.replace("<Document", "<!DOCTYPE a []><Document")).unwrap_err().code(),
         "malformed"
     );
-    let two = xml(&sepa, &message(&sepa, Body::Transfers(vec![transfer(&sepa); 2])));
+    let two = xml(&sepa, &message(&sepa, IsoMessageBody::Transfers(vec![transfer(&sepa); 2])));
     assert_eq!(sepa.read(two.as_bytes()).unwrap_err().code(), "too_large");
     assert!(profile("batch").read(two.as_bytes()).is_ok());
 }
@@ -297,17 +301,17 @@ fn every_damaged_message_can_be_answered() {
     for at in (0..valid.len()).step_by(3) {
         let profile = &profiles[at % 2];
         let error = profile.read(&valid[..at]).expect_err("a truncated message is unreadable");
-        profile.write(&message(profile, profile.reject(&error, &"f".repeat(64)))).unwrap();
+        profile.write(&message(profile, profile.build_rejection(&error, &"f".repeat(64)))).unwrap();
 
         let mut damaged = valid.clone();
         damaged[at] = [b'<', 0, 0xff, b'9', b' '][at % 5];
         let answer = match profile.read(&damaged) {
-            Err(error) => profile.reject(&error, "unknown"),
-            Ok(Message { id, body: Body::Transfers(transfers), .. }) => {
-                let original = Original::of(&id, "pacs.008.001.08", &transfers[0]);
-                Body::Statuses(vec![Status {
+            Err(error) => profile.build_rejection(&error, "unknown"),
+            Ok(Message { id, body: IsoMessageBody::Transfers(transfers), .. }) => {
+                let original = OriginalReference::from_transfer(&id, "pacs.008.001.08", &transfers[0]);
+                IsoMessageBody::Statuses(vec![Status {
                     original,
-                    code: profile.acceptance(),
+                    code: profile.acceptance_status(),
                     reason: None,
                     settlement_date: None,
                 }])
@@ -331,9 +335,9 @@ fn values_that_the_schema_forbids_are_not_written() {
     for (change, element) in changes {
         let mut transfer = transfer(&sepa);
         change(&mut transfer);
-        assert!(sepa.check(&transfer).is_err(), "{element}");
+        assert!(sepa.check_transfer(&transfer).is_err(), "{element}");
         assert_eq!(
-            sepa.write(&message(&sepa, Body::Transfers(vec![transfer]))).unwrap_err().element,
+            sepa.write(&message(&sepa, IsoMessageBody::Transfers(vec![transfer]))).unwrap_err().element,
             element
         );
     }
@@ -350,7 +354,7 @@ fn transaction_inherits_the_status_of_its_group() {
         </m:FIToFIPmtStsRpt></m:Document>"#;
     let message = read(text).unwrap();
     assert_eq!(message.created.to_string(), "2026-03-02T09:00:00Z");
-    let Body::Statuses(statuses) = message.body else { panic!("not a status") };
+    let IsoMessageBody::Statuses(statuses) = message.body else { panic!("not a status") };
     let found: Vec<_> =
         statuses.iter().map(|it| (it.original.transaction_id.as_deref(), it.code.as_str())).collect();
     assert_eq!(found, [(Some("a"), "ACCP"), (Some("b"), "RJCT")]);
@@ -368,7 +372,7 @@ fn batch_entry_is_split_only_if_it_adds_up() {
             <TxDtls><Refs><TxId>b</TxId></Refs><Amt Ccy="EUR">2</Amt><CdtDbtInd>DBIT</CdtDbtInd></TxDtls>
             </NtryDtls></Ntry></Ntfctn></BkToCstmrDbtCdtNtfctn></Document>"#
         );
-        let Body::Notifications(mut notifications) = read(&text).unwrap().body else {
+        let IsoMessageBody::Notifications(mut notifications) = read(&text).unwrap().body else {
             panic!("not a notification")
         };
         let entries = notifications.remove(0).entries.into_iter();

@@ -12,7 +12,8 @@
 //! journal.
 
 use fen_interbank::machine::{
-    CreditTarget, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState, PhaseMessage, step,
+    CreditTarget, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState, PhaseMessage,
+    next_state,
 };
 use stateright::{Checker, Model, Property};
 
@@ -129,7 +130,7 @@ struct LifeCycle {
 
 impl LifeCycle {
     fn direction(&self) -> i8 {
-        if self.first == PaymentState::outgoing() { -1 } else { 1 }
+        if self.first == PaymentState::initial_outgoing() { -1 } else { 1 }
     }
 
     fn house_knows(&self, world: &World) -> bool {
@@ -146,7 +147,7 @@ impl LifeCycle {
     fn make(&self, world: &mut World, action: Move) {
         match action {
             Move::Post { is_rejected, crashes } => {
-                let Some(PaymentAction::Post(posting)) = world.payment.action() else { return };
+                let Some(PaymentAction::Post(posting)) = world.payment.pending_action() else { return };
                 let result = world.books.execute(posting, self.direction(), is_rejected);
                 if !crashes {
                     self.apply(world, result);
@@ -162,7 +163,7 @@ impl LifeCycle {
     /// Continues without faults. The clearing house rejects what it has not decided, and repeats its result.
     fn ends_in_agreement(&self, mut world: World) -> bool {
         for _ in 0..30 {
-            let action = match world.payment.action() {
+            let action = match world.payment.pending_action() {
                 Some(PaymentAction::Post(_)) => Move::Post { is_rejected: false, crashes: false },
                 Some(PaymentAction::Screen) => Move::Apply(PaymentEvent::Done),
                 None if matches!(world.payment.phase, PaymentPhase::Held | PaymentPhase::Owed) => {
@@ -196,7 +197,7 @@ impl Model for LifeCycle {
 
     fn actions(&self, world: &World, actions: &mut Vec<Move>) {
         use PaymentEvent as E;
-        match world.payment.action() {
+        match world.payment.pending_action() {
             Some(PaymentAction::Post(posting)) => {
                 for crashes in [false, true] {
                     actions.push(Move::Post { is_rejected: false, crashes });
@@ -262,13 +263,14 @@ impl Model for LifeCycle {
 
 #[test]
 fn every_payment_ends_in_agreement_with_the_clearing_house() {
-    let mut firsts = vec![PaymentState::outgoing()];
+    let mut firsts = vec![PaymentState::initial_outgoing()];
     for target in [CreditTarget::Account, CreditTarget::Loan] {
-        firsts.extend([false, true].map(|is_presettled| PaymentState::incoming(target, is_presettled)));
+        firsts
+            .extend([false, true].map(|is_presettled| PaymentState::initial_incoming(target, is_presettled)));
     }
     for first in firsts {
         for is_house_faulty in [false, true] {
-            let checker = LifeCycle { first, is_house_faulty, step }.checker().spawn_bfs().join();
+            let checker = LifeCycle { first, is_house_faulty, step: next_state }.checker().spawn_bfs().join();
             println!("{first:?}, faulty house: {is_house_faulty}, states: {}", checker.unique_state_count());
             checker.assert_properties();
         }
@@ -279,10 +281,14 @@ fn every_payment_ends_in_agreement_with_the_clearing_house() {
 fn checker_finds_each_mutation() {
     use {PaymentEvent as E, PaymentPhase as P};
     fn mutated(state: PaymentState, event: E, rule: (P, E, P)) -> Option<PaymentState> {
-        if (state.phase, event) == (rule.0, rule.1) { Some(state.at(rule.2)) } else { step(state, event) }
+        if (state.phase, event) == (rule.0, rule.1) {
+            Some(state.with_phase(rule.2))
+        } else {
+            next_state(state, event)
+        }
     }
     let (outgoing, incoming) =
-        (PaymentState::outgoing(), PaymentState::incoming(CreditTarget::Account, false));
+        (PaymentState::initial_outgoing(), PaymentState::initial_incoming(CreditTarget::Account, false));
     let mutations: [(PaymentState, Transition, &str); 5] = [
         (
             outgoing,

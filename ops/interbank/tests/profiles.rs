@@ -39,7 +39,7 @@ fn invalid_profiles_are_rejected() {
 #[test]
 fn transfers_are_checked_against_the_scheme() {
     for profile in ["sepa-instant", "fednow", "batch"].map(profile) {
-        assert_eq!(profile.check(&transfer(&profile)), Ok(()));
+        assert_eq!(profile.check_transfer(&transfer(&profile)), Ok(()));
     }
     let changes: [(Change, &str); 6] = [
         (|transfer| transfer.amount.currency = "USD".to_owned(), "AM03"),
@@ -56,14 +56,14 @@ fn transfers_are_checked_against_the_scheme() {
     for (change, code) in changes {
         let mut transfer = transfer(&sepa);
         change(&mut transfer);
-        assert_eq!(sepa.check(&transfer).unwrap_err().code, code);
+        assert_eq!(sepa.check_transfer(&transfer).unwrap_err().code, code);
     }
 }
 
 #[test]
 fn acceptance_is_settlement_only_in_sepa_instant() {
-    let outcomes =
-        ["sepa-instant", "fednow", "batch"].map(|name| profile(name).outcome(&StatusCode::Accepted));
+    let outcomes = ["sepa-instant", "fednow", "batch"]
+        .map(|name| profile(name).settlement_outcome(&StatusCode::Accepted));
     assert_eq!(outcomes, [Outcome::Settled, Outcome::Pending, Outcome::Pending]);
 }
 

@@ -4,22 +4,22 @@
 use crate::table::{ParquetGroup, ParquetRow};
 use fen_export::ExportError;
 use fen_export::holders::{CUSTOMER_COLUMNS, DEPOSIT_COLUMNS};
-use fen_export::lending::{Cell, ColumnKind, INSTALMENT_COLUMNS, LOAN_COLUMNS, kinds};
+use fen_export::lending::{ColumnKind, INSTALMENT_COLUMNS, LOAN_COLUMNS, TableCell, cell_kinds};
 
 /// A loan.
-pub(crate) struct LoanRow(pub(crate) Vec<Cell>);
+pub(crate) struct LoanRow(pub(crate) Vec<TableCell>);
 
 /// An instalment.
-pub(crate) struct InstalmentRow(pub(crate) Vec<Cell>);
+pub(crate) struct InstalmentRow(pub(crate) Vec<TableCell>);
 
 /// An interest-bearing account.
-pub(crate) struct DepositRow(pub(crate) Vec<Cell>);
+pub(crate) struct DepositRow(pub(crate) Vec<TableCell>);
 
 /// A customer.
-pub(crate) struct CustomerRow(pub(crate) Vec<Cell>);
+pub(crate) struct CustomerRow(pub(crate) Vec<TableCell>);
 
-fn amounts(cells: &[Cell]) -> (String, Vec<u128>) {
-    let amount = |cell: &Cell| if let Cell::Amount(amount) = cell { Some(*amount) } else { None };
+fn row_label_and_amounts(cells: &[TableCell]) -> (String, Vec<u128>) {
+    let amount = |cell: &TableCell| if let TableCell::Amount(amount) = cell { Some(*amount) } else { None };
     let loan = cells.first().map(ToString::to_string).unwrap_or_default();
     (format!("row {loan}"), cells.iter().filter_map(amount).collect())
 }
@@ -27,22 +27,26 @@ fn amounts(cells: &[Cell]) -> (String, Vec<u128>) {
 /// Writes all columns. Their types are the same in every row.
 fn write_columns<R>(
     group: &mut ParquetGroup<'_, R>,
-    cells: impl Fn(&R) -> &[Cell],
+    cells: impl Fn(&R) -> &[TableCell],
 ) -> Result<(), ExportError> {
     let column_kinds: Vec<ColumnKind> =
-        group.first().map(|row| kinds(cells(row)).collect()).unwrap_or_default();
+        group.first_row().map(|row| cell_kinds(cells(row)).collect()).unwrap_or_default();
     for (index, kind) in column_kinds.into_iter().enumerate() {
         let cell = |row: &R| cells(row)[index].clone();
         match kind {
             ColumnKind::Text => group.string_column(|row| cell(row).to_string())?,
             ColumnKind::Amount => {
-                group.amount_column(|row| if let Cell::Amount(amount) = cell(row) { amount } else { 0 })?;
+                group.amount_column(
+                    |row| if let TableCell::Amount(amount) = cell(row) { amount } else { 0 },
+                )?;
             }
             ColumnKind::Integer => {
-                group.u32_column(|row| if let Cell::Integer(number) = cell(row) { number } else { 0 })?;
+                group
+                    .u32_column(|row| if let TableCell::Integer(number) = cell(row) { number } else { 0 })?;
             }
             ColumnKind::Day => {
-                group.date_column(|row| if let Cell::Day(day) = cell(row) { day.number() } else { 0 })?;
+                group
+                    .date_column(|row| if let TableCell::Day(day) = cell(row) { day.number() } else { 0 })?;
             }
         }
     }
@@ -89,7 +93,7 @@ impl ParquetRow for LoanRow {
     const COLUMNS: &'static [&'static str] = &LOAN_COLUMNS;
 
     fn amounts(&self) -> (String, Vec<u128>) {
-        amounts(&self.0)
+        row_label_and_amounts(&self.0)
     }
 
     fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
@@ -121,7 +125,7 @@ impl ParquetRow for InstalmentRow {
     const COLUMNS: &'static [&'static str] = &INSTALMENT_COLUMNS;
 
     fn amounts(&self) -> (String, Vec<u128>) {
-        amounts(&self.0)
+        row_label_and_amounts(&self.0)
     }
 
     fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
@@ -153,7 +157,7 @@ impl ParquetRow for DepositRow {
     const COLUMNS: &'static [&'static str] = &DEPOSIT_COLUMNS;
 
     fn amounts(&self) -> (String, Vec<u128>) {
-        amounts(&self.0)
+        row_label_and_amounts(&self.0)
     }
 
     fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
@@ -183,7 +187,7 @@ impl ParquetRow for CustomerRow {
     const COLUMNS: &'static [&'static str] = &CUSTOMER_COLUMNS;
 
     fn amounts(&self) -> (String, Vec<u128>) {
-        amounts(&self.0)
+        row_label_and_amounts(&self.0)
     }
 
     fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {

@@ -1,7 +1,7 @@
 //! Parquet rows for transfers and accounts: the same columns as `fen export`, with database types.
 
 use crate::table::{ParquetGroup, ParquetRow};
-use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, day, record_kind_name};
+use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, record_kind_name, to_calendar_day};
 use fen_ledger::Account;
 use fen_ledger::export::ExportLine;
 
@@ -47,8 +47,8 @@ impl ParquetRow for PostedRow {
         group.amount_column(|row| row.line.record.amount.get())?;
         group.u32_column(|row| row.line.record.ledger.get())?;
         group.u32_column(|row| u32::from(row.line.record.code.get()))?;
-        group.date_column(|row| day(row.line.booked_on).number())?;
-        group.date_column(|row| day(row.line.value_on).number())?;
+        group.date_column(|row| to_calendar_day(row.line.booked_on).number())?;
+        group.date_column(|row| to_calendar_day(row.line.value_on).number())?;
         group.u64_column(|row| row.line.record.timestamp.get())?;
         group.string_column(|row| row.line.record.pending_id.to_string())?;
         group.u32_column(|row| row.line.record.timeout.get())?;

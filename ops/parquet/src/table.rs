@@ -103,11 +103,11 @@ pub(crate) struct ParquetGroup<'a, R> {
 
 impl<'a, R> ParquetGroup<'a, R> {
     /// Returns the first row. A row group is never empty.
-    pub(crate) fn first(&self) -> Option<&'a R> {
+    pub(crate) fn first_row(&self) -> Option<&'a R> {
         self.rows.first()
     }
 
-    fn column<T: DataType>(&mut self, value: impl Fn(&R) -> T::T) -> Result<(), ExportError> {
+    fn write_column<T: DataType>(&mut self, value: impl Fn(&R) -> T::T) -> Result<(), ExportError> {
         let values: Vec<T::T> = self.rows.iter().map(value).collect();
         let error = |error: parquet::errors::ParquetError| file_error(self.temp_path, &error);
         let column = self.writer.next_column().map_err(error)?;
@@ -118,28 +118,28 @@ impl<'a, R> ParquetGroup<'a, R> {
 
     /// Writes a string column.
     pub(crate) fn string_column(&mut self, value: impl Fn(&R) -> String) -> Result<(), ExportError> {
-        self.column::<ByteArrayType>(|row| ByteArray::from(value(row).into_bytes()))
+        self.write_column::<ByteArrayType>(|row| ByteArray::from(value(row).into_bytes()))
     }
 
     /// Writes a column of unsigned 64-bit integers.
     pub(crate) fn u64_column(&mut self, value: impl Fn(&R) -> u64) -> Result<(), ExportError> {
-        self.column::<Int64Type>(|row| value(row).cast_signed())
+        self.write_column::<Int64Type>(|row| value(row).cast_signed())
     }
 
     /// Writes a column of unsigned 32-bit integers.
     pub(crate) fn u32_column(&mut self, value: impl Fn(&R) -> u32) -> Result<(), ExportError> {
-        self.column::<Int32Type>(|row| value(row).cast_signed())
+        self.write_column::<Int32Type>(|row| value(row).cast_signed())
     }
 
     /// Writes a date column, in days since 1970-01-01.
     pub(crate) fn date_column(&mut self, value: impl Fn(&R) -> i32) -> Result<(), ExportError> {
-        self.column::<Int32Type>(value)
+        self.write_column::<Int32Type>(value)
     }
 
     /// Writes a column of amounts in minor units.
     pub(crate) fn amount_column(&mut self, value: impl Fn(&R) -> u128) -> Result<(), ExportError> {
         // The value is below 10^38, so the sign bit of the 16 bytes is clear.
         let bytes = |row: &R| FixedLenByteArray::from(value(row).to_be_bytes().to_vec());
-        self.column::<FixedLenByteArrayType>(bytes)
+        self.write_column::<FixedLenByteArrayType>(bytes)
     }
 }

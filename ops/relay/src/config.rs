@@ -198,11 +198,11 @@ impl RelayConfig {
             resolve(&mut webhook.secret);
             webhook.authority.iter_mut().for_each(&mut resolve);
         }
-        config.check()?;
+        config.validate()?;
         Ok(config)
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         if self.cluster.is_empty() {
             return Err("cluster: specify the client address of at least one node".to_owned());
         }
@@ -227,7 +227,7 @@ impl RelayConfig {
             kafka.check().map_err(|error| format!("kafka: {error}"))?;
         }
         for mark in &self.mark {
-            mark.level().map_err(|error| format!("mark '{}': {error}", mark.name))?;
+            mark.parse_threshold().map_err(|error| format!("mark '{}': {error}", mark.name))?;
             if !names.insert(&mark.name) {
                 return Err(format!("mark '{}': the name is already in use", mark.name));
             }
@@ -309,14 +309,14 @@ impl EventFilter {
 /// A parsed balance threshold: the level (credits minus debits, in minor units) and the side that triggers
 /// it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Threshold {
+pub(crate) struct BalanceThreshold {
     pub(crate) account: u128,
     pub(crate) ledger: u32,
     pub(crate) minor: i128,
     pub(crate) is_above: bool,
 }
 
-impl Threshold {
+impl BalanceThreshold {
     /// Returns whether a balance is on the triggering side of the threshold.
     pub(crate) fn is_breached_by(&self, balance: i128) -> bool {
         if self.is_above { balance > self.minor } else { balance < self.minor }
@@ -325,7 +325,7 @@ impl Threshold {
 
 impl ThresholdConfig {
     /// Validates and parses the threshold.
-    pub(crate) fn level(&self) -> Result<Threshold, String> {
+    pub(crate) fn parse_threshold(&self) -> Result<BalanceThreshold, String> {
         if !is_valid_name(&self.name) {
             return Err("name: use up to 64 letters, digits, - and _".to_owned());
         }
@@ -344,8 +344,10 @@ impl ThresholdConfig {
             (None, Some(amount)) => (amount, false),
             _ => return Err("specify either above or below, with an amount such as \"100.00\"".to_owned()),
         };
-        let minor = AmountFormat::of(currency.decimals()).read(amount).map_err(|error| error.to_string())?;
-        Ok(Threshold { account, ledger: currency.number(), minor, is_above })
+        let minor = AmountFormat::with_decimals(currency.decimals())
+            .read(amount)
+            .map_err(|error| error.to_string())?;
+        Ok(BalanceThreshold { account, ledger: currency.number(), minor, is_above })
     }
 }
 
@@ -353,13 +355,13 @@ impl ThresholdConfig {
 mod tests {
     use super::*;
 
-    const EXAMPLE: &str = include_str!("../../examples/relay.toml");
+    const EXAMPLE_CONFIG: &str = include_str!("../../examples/relay.toml");
 
     /// Parses the modified example configuration in a temporary directory that contains its key file.
     fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, String> {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n").unwrap();
-        let text = EXAMPLE.to_owned();
+        let text = EXAMPLE_CONFIG.to_owned();
         let text =
             if cfg!(feature = "kafka") { text } else { text.split("[kafka]").next().unwrap().to_owned() };
         RelayConfig::parse(&change(text), dir.path())
@@ -371,7 +373,7 @@ mod tests {
         assert_eq!((config.webhook[0].tries, config.webhook[0].parallel), (12, 8));
         assert!(config.webhook[0].events.matches_type("fen.transfer.posted"));
         assert!(!config.webhook[0].events.matches_type("fen.account.opened"));
-        let mark = config.mark[0].level().unwrap();
+        let mark = config.mark[0].parse_threshold().unwrap();
         assert!(mark.is_breached_by(mark.minor - 1) && !mark.is_breached_by(mark.minor));
     }
 
@@ -419,7 +421,7 @@ mod tests {
             ("below = \"1000.00\"", "", "either above or below"),
             ("currency = \"CNY\"", "currency = \"yuan\"", "'yuan' is not a currency code"),
         ] {
-            assert!(EXAMPLE.contains(valid), "{valid}");
+            assert!(EXAMPLE_CONFIG.contains(valid), "{valid}");
             let rejection = parse(|text| text.replacen(valid, invalid, 1)).unwrap_err();
             assert!(rejection.contains(expected_message), "{invalid}: {rejection}");
         }

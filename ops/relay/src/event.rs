@@ -4,7 +4,7 @@
 //! same id no matter which relay sends it. Personal text and the names of callers are included only if the
 //! target opts in.
 
-use crate::config::{EventFilter, Threshold};
+use crate::config::{BalanceThreshold, EventFilter};
 use fen_api::wire;
 use fen_json::reply::JsonResponse as _;
 use fen_json::{parse_id, report, write_json_string};
@@ -52,7 +52,7 @@ struct EventPosition<'a> {
 }
 
 impl<'a> EventPosition<'a> {
-    fn of(shard: u32, position: &'a str) -> Self {
+    fn for_shard(shard: u32, position: &'a str) -> Self {
         let shard_parts = position.split(',').filter_map(|part| part.split_once(':'));
         let shard_position = shard_parts
             .into_iter()
@@ -66,7 +66,7 @@ impl<'a> EventPosition<'a> {
     }
 
     /// Returns a sequence number that increases with each change of the shard.
-    fn sequence(&self) -> u64 {
+    fn sequence_number(&self) -> u64 {
         self.shard_position.split('.').take(2).filter_map(|part| part.parse::<u64>().ok()).sum()
     }
 }
@@ -83,7 +83,7 @@ pub(crate) struct EventWriter {
 }
 
 /// Returns the customer that owns an account, or zero for the bank's internal accounts.
-fn customer(account: u128) -> u128 {
+fn customer_number_or_zero(account: u128) -> u128 {
     customer_of(AccountId::new(account)).map_or(0, u128::from)
 }
 
@@ -134,7 +134,7 @@ impl EventWriter {
     }
 
     /// Returns the `source` attribute of a shard's events, encoded as a JSON string.
-    fn source_of(&self, shard: u32) -> String {
+    fn source_attribute_json(&self, shard: u32) -> String {
         let mut text = String::new();
         if self.is_per_shard {
             write_json_string(&mut text, &format!("{}/shards/{shard}", self.source.trim_end_matches('/')));
@@ -145,7 +145,7 @@ impl EventWriter {
     }
 
     /// Builds the event for a change, or returns `None` if the target's filter excludes it.
-    pub(crate) fn event(&self, shard: u32, position: &str, change: &Change) -> Option<RelayEvent> {
+    pub(crate) fn build_event(&self, shard: u32, position: &str, change: &Change) -> Option<RelayEvent> {
         let parts = match change {
             Change::Opened(account) => account_parts(account),
             Change::Transfer(record) => transfer_parts(transfer_type(record), record),
@@ -164,7 +164,7 @@ impl EventWriter {
         let is_match =
             self.accounts.is_empty() || is_requested_rejection || parts.accounts.iter().any(is_selected);
         (is_match && self.event_filter.matches_type(&parts.kind)).then(|| {
-            let event_position = EventPosition::of(shard, position);
+            let event_position = EventPosition::for_shard(shard, position);
             self.finish(event_position.id(), &event_position, &parts)
         })
     }
@@ -199,17 +199,17 @@ impl EventWriter {
     pub(crate) fn threshold_event(
         &self,
         transfer: (u32, &str, &Transfer),
-        mark: (&str, &Threshold),
+        mark: (&str, &BalanceThreshold),
         balance: i128,
     ) -> Option<RelayEvent> {
-        const TYPE: &str = "fen.balance.crossed";
+        const BALANCE_CROSSED_EVENT_TYPE: &str = "fen.balance.crossed";
         let ((shard, position, record), (name, level)) = (transfer, mark);
-        if !self.event_filter.matches_type(TYPE) {
+        if !self.event_filter.matches_type(BALANCE_CROSSED_EVENT_TYPE) {
             return None;
         }
-        let event_position = EventPosition::of(shard, position);
+        let event_position = EventPosition::for_shard(shard, position);
         let parts = EventParts {
-            kind: TYPE.into(),
+            kind: BALANCE_CROSSED_EVENT_TYPE.into(),
             subject: format!("accounts/{}", level.account),
             time: record.timestamp.get(),
             accounts: vec![level.account],
@@ -228,7 +228,7 @@ impl EventWriter {
 
     /// Builds the event for an unreadable range of history.
     pub(crate) fn gap_event(&self, gap_event: &wire::Gap, position: &str) -> RelayEvent {
-        let event_position = EventPosition::of(gap_event.shard, position);
+        let event_position = EventPosition::for_shard(gap_event.shard, position);
         let mut data = format!(
             "{{\"first_record\":{},\"last_record\":{},\"reason\":",
             gap_event.first_record, gap_event.last_record
@@ -258,12 +258,13 @@ impl EventWriter {
             "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\
              \"datacontenttype\":\"application/json\",\"dataschema\":\"urn:fen:events:1\",\"shard\":{},\
              \"sequence\":\"{:020}\",\"position\":\"{}\",\"data\":{data}}}",
-            self.source_of(event_position.shard),
+            self.source_attribute_json(event_position.shard),
             event_position.shard,
-            event_position.sequence(),
+            event_position.sequence_number(),
             event_position.position
         );
-        let customer = accounts.iter().map(|account| customer(*account)).find(|customer| *customer != 0);
+        let customer =
+            accounts.iter().map(|account| customer_number_or_zero(*account)).find(|customer| *customer != 0);
         RelayEvent { id, shard: event_position.shard, customer: customer.unwrap_or(0), time: *time, body }
     }
 }
@@ -274,13 +275,13 @@ mod tests {
     use fen_ledger::{AccountId, Amount, Timestamp, TransferId};
     use serde_json::Value;
 
-    const POSITION: &str = "1:5.2.1774951200000000001,2:9.9.9";
+    const SAMPLE_FEED_POSITION: &str = "1:5.2.1774951200000000001,2:9.9.9";
 
-    fn writer(event_filter: &str) -> EventWriter {
+    fn test_event_writer(event_filter: &str) -> EventWriter {
         EventWriter::new("/bank", toml::from_str(event_filter).unwrap())
     }
 
-    fn payment() -> Transfer {
+    fn sample_transfer() -> Transfer {
         Transfer {
             id: TransferId::new(9),
             debit_account_id: AccountId::new(7 << 64 | 1),
@@ -293,7 +294,9 @@ mod tests {
 
     #[test]
     fn payment_is_a_valid_cloudevent() {
-        let event = writer("").event(1, POSITION, &Change::Transfer(payment())).unwrap();
+        let event = test_event_writer("")
+            .build_event(1, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
+            .unwrap();
         let body: Value = serde_json::from_str(&event.body).unwrap();
         assert_eq!((event.id.as_str(), event.customer), ("1-5-2-1774951200000000001", 7));
         for (name, value) in [
@@ -303,7 +306,7 @@ mod tests {
             ("type", "fen.transfer.posted"),
             ("time", "2026-03-31T10:00:00.000000001Z"),
             ("sequence", "00000000000000000007"),
-            ("position", POSITION),
+            ("position", SAMPLE_FEED_POSITION),
         ] {
             assert_eq!(body[name], value, "{name}");
         }
@@ -312,8 +315,10 @@ mod tests {
 
     #[test]
     fn filter_selects_events() {
-        let payment = Change::Transfer(payment());
-        let is_delivered = |event_filter: &str| writer(event_filter).event(1, POSITION, &payment).is_some();
+        let payment = Change::Transfer(sample_transfer());
+        let is_delivered = |event_filter: &str| {
+            test_event_writer(event_filter).build_event(1, SAMPLE_FEED_POSITION, &payment).is_some()
+        };
         assert!(
             is_delivered("accounts = ['1002']")
                 && is_delivered("types = ['fen.transfer.*']")
@@ -326,8 +331,8 @@ mod tests {
     fn accounts_filter_gets_rejections_on_request() {
         let rejection = Change::Burned(Transfer { id: TransferId::new(9), ..Transfer::default() });
         let is_delivered = |types: &str| {
-            writer(&format!("accounts = ['1002']\ntypes = [{types}]"))
-                .event(1, POSITION, &rejection)
+            test_event_writer(&format!("accounts = ['1002']\ntypes = [{types}]"))
+                .build_event(1, SAMPLE_FEED_POSITION, &rejection)
                 .is_some()
         };
         assert!(is_delivered("'fen.transfer.*', 'fen.transfer.refused'"));
@@ -336,22 +341,27 @@ mod tests {
 
     #[test]
     fn each_shard_can_be_its_own_source() {
-        let event = writer("").per_shard(true).event(2, POSITION, &Change::Transfer(payment())).unwrap();
+        let event = test_event_writer("")
+            .per_shard(true)
+            .build_event(2, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
+            .unwrap();
         assert_eq!(serde_json::from_str::<Value>(&event.body).unwrap()["source"], "/bank/shards/2");
     }
 
     #[test]
     fn personal_text_is_omitted_unless_enabled() {
         let command = "{\"op\":\"batch\",\"file\":\"00ff\",\"by\":\"li\",\"name\":\"Li\",\"encoded\":\"00\",\"items\":3}";
-        let redacted = writer("").command_parts(1, command).unwrap();
+        let redacted = test_event_writer("").command_parts(1, command).unwrap();
         assert_eq!(redacted.data, "{\"file\":\"00ff\",\"items\":3,\"op\":\"batch\"}");
         assert!(
-            writer("personal_texts = true")
+            test_event_writer("personal_texts = true")
                 .command_parts(1, command)
                 .unwrap()
                 .data
                 .contains("\"name\":\"Li\"")
         );
-        assert!(writer("").command_parts(1, "{\"op\":\"caller\",\"who\":\"person/li\"}").is_none());
+        assert!(
+            test_event_writer("").command_parts(1, "{\"op\":\"caller\",\"who\":\"person/li\"}").is_none()
+        );
     }
 }

@@ -44,7 +44,7 @@ pub(crate) struct EventReader {
 }
 
 /// Builds the feed request for a target. The remaining filters are applied in the relay.
-pub(crate) fn request(event_filter: &EventFilter, from: &str, follow: bool) -> wire::FeedRequest {
+pub(crate) fn build_feed_request(event_filter: &EventFilter, from: &str, follow: bool) -> wire::FeedRequest {
     let product = event_filter.product.as_deref().and_then(|product| fen_json::parse_id(product).ok());
     wire::FeedRequest {
         from: if from == "beginning" { String::new() } else { from.to_owned() },
@@ -89,7 +89,7 @@ pub(crate) async fn check_access(
     from: &str,
 ) -> Result<(), RelayError> {
     let from = if from == "now" { "" } else { from };
-    let request = wire::FeedRequest { limit: 1, ..request(event_filter, from, false) };
+    let request = wire::FeedRequest { limit: 1, ..build_feed_request(event_filter, from, false) };
     client.feed(request).page().await?;
     Ok(())
 }
@@ -113,7 +113,7 @@ impl EventReader {
                 Ok(Ok(Some(page))) => {
                     self.request.from.clone_from(&page.position);
                     self.status.set_cluster_error(None);
-                    let page = self.events(page).await;
+                    let page = self.convert_feed_page(page).await;
                     if pages.send(page).await.is_err() {
                         return;
                     }
@@ -130,13 +130,13 @@ impl EventReader {
     }
 
     /// Converts a feed page into this target's events.
-    pub(crate) async fn events(&mut self, page: wire::FeedPage) -> EventPage {
+    pub(crate) async fn convert_feed_page(&mut self, page: wire::FeedPage) -> EventPage {
         let received_at = SystemTime::now();
         let mut events = Vec::with_capacity(page.changes.len());
         for message in &page.changes {
             match fen_api::feed::change(message) {
                 Ok(Some(change)) => {
-                    events.extend(self.writer.event(message.shard, &message.position, &change));
+                    events.extend(self.writer.build_event(message.shard, &message.position, &change));
                     if let Change::Transfer(record) = &change {
                         self.check_thresholds(message, record, &mut events).await;
                     }

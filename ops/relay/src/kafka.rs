@@ -90,7 +90,7 @@ struct EventBatch {
 }
 
 impl EventBatch {
-    fn add(&mut self, page: EventPage) {
+    fn add_page(&mut self, page: EventPage) {
         self.events.extend(page.events);
         self.position = page.position;
         self.caught_up_at = page.is_end.then_some(page.received_at);
@@ -115,7 +115,7 @@ impl KafkaTarget {
 
     fn run(&self) {
         while !self.is_stopped() {
-            if let Err(problem) = self.attempt() {
+            if let Err(problem) = self.run_producer() {
                 self.reader.status.record_failure(problem);
                 std::thread::sleep(RETRY_DELAY);
             }
@@ -132,7 +132,7 @@ impl KafkaTarget {
     }
 
     /// Runs one producer until the relay stops or an error occurs.
-    fn attempt(&self) -> Result<(), String> {
+    fn run_producer(&self) -> Result<(), String> {
         let positions = PositionTopic::open(&self.client_config(), &self.config.positions)?;
         let partitions = positions.partition_count(&self.config.topic)?;
         if !self.wait_until_active(&positions)? {
@@ -145,7 +145,7 @@ impl KafkaTarget {
         let producer = KafkaProducer::from_config_and_context(&client_config, log)
             .map_err(|error| error_message(&error))?;
         producer.init_transactions(REQUEST_TIMEOUT).map_err(|error| error_message(&error))?;
-        let position = match positions.last()? {
+        let position = match positions.read_last_committed()? {
             Some(last) => last.position,
             None => self.start_position(&positions, partitions)?,
         };
@@ -156,13 +156,13 @@ impl KafkaTarget {
             let _runtime_guard = self.runtime.enter();
             reader.start()
         };
-        self.deliver(&producer, partitions, position, &mut pages)
+        self.deliver_batches(&producer, partitions, position, &mut pages)
     }
 
     /// Waits while another relay is delivering. Returns `false` if this relay is stopped first.
     fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, String> {
         let is_free = || {
-            let last = positions.last()?;
+            let last = positions.read_last_committed()?;
             Ok::<bool, String>(last.is_none_or(|last| last.relay == self.instance || last.has_left))
         };
         let (mut end_offset, mut advanced_at) = (positions.high_watermark()?, Instant::now());
@@ -203,7 +203,7 @@ impl KafkaTarget {
         self.runtime.block_on(start_position).map_err(|error| error.to_string())
     }
 
-    fn deliver(
+    fn deliver_batches(
         &self,
         producer: &KafkaProducer,
         partitions: i32,
@@ -214,14 +214,14 @@ impl KafkaTarget {
         while let Some(batch) = self.collect_batch(position.clone(), pages) {
             position.clone_from(&batch.position);
             if !batch.events.is_empty() || written_at.is_none_or(|at| at.elapsed() >= HEARTBEAT_INTERVAL) {
-                self.transact(producer, partitions, &batch, false)?;
+                self.write_in_transaction(producer, partitions, &batch, false)?;
                 written_at = Some(Instant::now());
                 self.reader.status.record_delivered(u64::try_from(batch.events.len()).unwrap_or(u64::MAX));
             }
             self.reader.status.record_position(&position, batch.caught_up_at);
         }
         let final_batch = EventBatch { events: Vec::new(), position, caught_up_at: None };
-        self.transact(producer, partitions, &final_batch, true)
+        self.write_in_transaction(producer, partitions, &final_batch, true)
     }
 
     /// Collects the available pages into a batch, which is empty after a timeout. Returns `None` on shutdown.
@@ -235,19 +235,19 @@ impl KafkaTarget {
             }
         });
         if let Some(page) = first? {
-            batch.add(page);
+            batch.add_page(page);
         }
         while batch.events.len() < EVENTS_MAX
             && let Ok(page) = pages.try_recv()
         {
-            batch.add(page);
+            batch.add_page(page);
         }
         Some(batch)
     }
 
     /// Writes the events and the position atomically, retrying aborted transactions. Any other error ends the
     /// producer; its successor learns from Kafka whether the transaction was committed.
-    fn transact(
+    fn write_in_transaction(
         &self,
         producer: &KafkaProducer,
         partitions: i32,
@@ -296,7 +296,7 @@ impl KafkaTarget {
             has_left: is_final,
         };
         let text = record.to_json();
-        let key = positions::KEY.to_owned();
+        let key = positions::POSITION_RECORD_KEY.to_owned();
         self.send(producer, BaseRecord::to(&self.config.positions).partition(0).key(&key).payload(&text))?;
         self.with_retry(|| producer.commit_transaction(REQUEST_TIMEOUT))
     }

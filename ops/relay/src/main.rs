@@ -48,7 +48,7 @@ use tokio::task::JoinSet;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
-use webhook::{DeadLetters, Endpoint, Pacing, Webhook};
+use webhook::{DeadLetters, RequestPacer, WebhookEndpoint, WebhookTarget};
 
 /// The interval at which a standby relay checks whether the active one has stopped.
 const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -94,7 +94,7 @@ async fn run(relay: &FenRelay) -> Result<String, RelayError> {
     let mut config = RelayConfig::read(&relay.arguments.config)?;
     config.token = relay.token.clone().or(config.token);
     match &relay.arguments.task {
-        None => deliver(config).await.map(|()| String::new()),
+        None => deliver_until_shutdown(config).await.map(|()| String::new()),
         Some(Task::Replay(replay)) => replay::run(&config, replay).await,
         Some(Task::Status(_)) => {
             let report = metrics_endpoint::fetch_status(config.watch_address).await?;
@@ -105,7 +105,7 @@ async fn run(relay: &FenRelay) -> Result<String, RelayError> {
 }
 
 /// State shared by all targets.
-struct Delivery {
+struct DeliveryContext {
     config: RelayConfig,
     client: Client,
     source: String,
@@ -114,7 +114,7 @@ struct Delivery {
 }
 
 /// Delivers events until a shutdown signal arrives.
-async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
+async fn deliver_until_shutdown(config: RelayConfig) -> Result<(), RelayError> {
     let (client, source) = cluster::connect(&config).await?;
     for webhook in &config.webhook {
         feed::check_access(&client, &webhook.events, &webhook.from).await?;
@@ -141,7 +141,7 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
         }
     }
     statuses.set_active(true);
-    let delivery = Delivery { config, client, source, dir, statuses };
+    let delivery = DeliveryContext { config, client, source, dir, statuses };
     let mut targets = JoinSet::new();
     delivery.start(&mut targets, &stopped).await?;
     tracing::info!(targets = targets.len(), "delivering");
@@ -157,7 +157,7 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     Ok(())
 }
 
-impl Delivery {
+impl DeliveryContext {
     async fn start(
         &self,
         targets: &mut JoinSet<()>,
@@ -168,18 +168,23 @@ impl Delivery {
         }
         #[cfg(feature = "kafka")]
         if let Some(kafka) = &self.config.kafka {
-            let status = self.statuses.add("kafka");
+            let status = self.statuses.register_target("kafka");
             let instance = self.dir.instance_id()?;
-            let reader = self.reader(&kafka.events, "", status);
+            let reader = self.create_event_reader(&kafka.events, "", status);
             targets.spawn(kafka::run(kafka.clone(), instance, reader, stopped.clone()));
         }
         Ok(())
     }
 
-    fn reader(&self, event_filter: &EventFilter, position: &str, status: Arc<TargetStatus>) -> EventReader {
+    fn create_event_reader(
+        &self,
+        event_filter: &EventFilter,
+        position: &str,
+        status: Arc<TargetStatus>,
+    ) -> EventReader {
         EventReader {
             client: self.client.clone(),
-            request: feed::request(event_filter, position, true),
+            request: feed::build_feed_request(event_filter, position, true),
             writer: EventWriter::new(&self.source, event_filter.clone())
                 .per_shard(self.config.source_per_shard),
             marks: ThresholdTracker::new(self.client.clone(), &self.config.mark),
@@ -203,12 +208,12 @@ impl Delivery {
             state::write_position(&dir, &position).map_err(io_error)?;
             position
         };
-        let status = self.statuses.add(&config.name);
-        let pages = self.reader(&config.events, &position, status.clone()).start();
+        let status = self.statuses.register_target(&config.name);
+        let pages = self.create_event_reader(&config.events, &position, status.clone()).start();
         let dead_letters = DeadLetters::open(&dir).map_err(io_error)?;
-        let endpoint = Endpoint::new(config)?;
-        let pacing = Pacing::new(config.parallel);
-        let webhook = Webhook { config: config.clone(), endpoint, pacing, dir, dead_letters, status };
+        let endpoint = WebhookEndpoint::new(config)?;
+        let pacing = RequestPacer::new(config.parallel);
+        let webhook = WebhookTarget { config: config.clone(), endpoint, pacing, dir, dead_letters, status };
         targets.spawn(webhook.run(pages, stopped));
         Ok(())
     }

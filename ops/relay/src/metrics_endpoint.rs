@@ -22,7 +22,8 @@ pub(crate) async fn serve(address: SocketAddr, statuses: Arc<StatusRegistry>) ->
     let bind_error = |error| RelayError::unreachable(format!("watch_address {address}: {error}"));
     let listener = TcpListener::bind(address).await.map_err(bind_error)?;
     let (metrics, status) = (statuses.clone(), statuses);
-    let metrics = move || async move { ([(CONTENT_TYPE, "text/plain; version=0.0.4")], metrics.metrics()) };
+    let metrics =
+        move || async move { ([(CONTENT_TYPE, "text/plain; version=0.0.4")], metrics.render_metrics()) };
     let status = move || async move {
         let report = serde_json::to_string(&status.report()).unwrap_or_default();
         ([(CONTENT_TYPE, "application/json")], report)

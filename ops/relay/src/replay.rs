@@ -9,7 +9,7 @@ use crate::feed::{self, EventReader};
 use crate::state::StateDir;
 use crate::status::StatusRegistry;
 use crate::thresholds::ThresholdTracker;
-use crate::webhook::{DeadLetters, Endpoint};
+use crate::webhook::{DeadLetters, WebhookEndpoint};
 use std::io;
 
 /// Resends the dead-lettered events, or all events after a position.
@@ -18,7 +18,7 @@ pub(crate) async fn run(config: &RelayConfig, replay: &ReplayArguments) -> Resul
         let names: Vec<&str> = config.webhook.iter().map(|webhook| webhook.name.as_str()).collect();
         RelayError::usage(format!("--webhook: there is no '{}', only {}", replay.webhook, names.join(", ")))
     })?;
-    let endpoint = Endpoint::new(webhook)?;
+    let endpoint = WebhookEndpoint::new(webhook)?;
     let sent = if let Some(position) = &replay.from {
         replay_from(config, webhook, &endpoint, position).await?
     } else {
@@ -28,7 +28,7 @@ pub(crate) async fn run(config: &RelayConfig, replay: &ReplayArguments) -> Resul
     Ok(format!("{sent} events were resent and accepted\n"))
 }
 
-async fn send(endpoint: &Endpoint, event: &RelayEvent, sent: u64) -> Result<(), RelayError> {
+async fn send(endpoint: &WebhookEndpoint, event: &RelayEvent, sent: u64) -> Result<(), RelayError> {
     endpoint.send(event).await.map_err(|error| {
         RelayError::rejected(format!(
             "event {} was not accepted: {}; {sent} earlier events were delivered",
@@ -37,11 +37,11 @@ async fn send(endpoint: &Endpoint, event: &RelayEvent, sent: u64) -> Result<(), 
     })
 }
 
-async fn replay_dead_letters(dir: &std::path::Path, endpoint: &Endpoint) -> Result<u64, RelayError> {
+async fn replay_dead_letters(dir: &std::path::Path, endpoint: &WebhookEndpoint) -> Result<u64, RelayError> {
     let io_error = |error: io::Error| RelayError::unreachable(format!("{}: {error}", dir.display()));
     let events = DeadLetters::open(dir).map_err(io_error)?;
     let mut sent = 0;
-    for id in events.ids().map_err(io_error)? {
+    for id in events.list_event_ids().map_err(io_error)? {
         send(endpoint, &events.get(&id).map_err(io_error)?, sent).await?;
         events.remove(&id).map_err(io_error)?;
         sent += 1;
@@ -52,22 +52,22 @@ async fn replay_dead_letters(dir: &std::path::Path, endpoint: &Endpoint) -> Resu
 async fn replay_from(
     config: &RelayConfig,
     webhook: &WebhookConfig,
-    endpoint: &Endpoint,
+    endpoint: &WebhookEndpoint,
     position: &str,
 ) -> Result<u64, RelayError> {
     let (client, source) = connect(config).await?;
-    let request = feed::request(&webhook.events, position, false);
+    let request = feed::build_feed_request(&webhook.events, position, false);
     let mut pages = client.feed(request.clone());
     let mut reader = EventReader {
         writer: EventWriter::new(&source, webhook.events.clone()).per_shard(config.source_per_shard),
         marks: ThresholdTracker::new(client.clone(), &config.mark),
-        status: StatusRegistry::default().add(&webhook.name),
+        status: StatusRegistry::default().register_target(&webhook.name),
         client,
         request,
     };
     let mut sent = 0;
     while let Some(page) = pages.page().await? {
-        for event in reader.events(page).await.events {
+        for event in reader.convert_feed_page(page).await.events {
             send(endpoint, &event, sent).await?;
             sent += 1;
         }

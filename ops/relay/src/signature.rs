@@ -9,15 +9,18 @@ use ring::hmac;
 use std::path::Path;
 
 /// The prefix of every key.
-const PREFIX: &str = "whsec_";
+const SIGNING_KEY_PREFIX: &str = "whsec_";
 
 /// The signing keys of an endpoint. They are omitted from debug output.
 pub(crate) struct SigningKeys(Vec<hmac::Key>);
 
 fn parse_key(line: &str) -> Result<hmac::Key, String> {
-    let text = line.strip_prefix(PREFIX).ok_or_else(|| format!("a key begins with '{PREFIX}'"))?;
-    let bytes =
-        BASE64_STANDARD.decode(text).map_err(|_| format!("the key after '{PREFIX}' must be base64"))?;
+    let text = line
+        .strip_prefix(SIGNING_KEY_PREFIX)
+        .ok_or_else(|| format!("a key begins with '{SIGNING_KEY_PREFIX}'"))?;
+    let bytes = BASE64_STANDARD
+        .decode(text)
+        .map_err(|_| format!("the key after '{SIGNING_KEY_PREFIX}' must be base64"))?;
     if !(24..=64).contains(&bytes.len()) {
         return Err(format!("a key must be 24 to 64 bytes long, but this one is {}", bytes.len()));
     }

@@ -75,7 +75,7 @@ impl StatusRegistry {
     }
 
     /// Registers a target.
-    pub(crate) fn add(&self, name: &str) -> Arc<TargetStatus> {
+    pub(crate) fn register_target(&self, name: &str) -> Arc<TargetStatus> {
         let state = TargetState {
             has_caught_up: false,
             caught_up_at: SystemTime::now(),
@@ -98,7 +98,7 @@ impl StatusRegistry {
     }
 
     /// Renders the status in the Prometheus text format.
-    pub(crate) fn metrics(&self) -> String {
+    pub(crate) fn render_metrics(&self) -> String {
         let report = self.report();
         let mut out = format!(
             "# HELP fen_relay_active Whether this process is delivering (1) or on standby (0).\n# \

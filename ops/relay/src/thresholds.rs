@@ -4,7 +4,7 @@
 //! statement, and later transfers are added to it. Threshold events therefore depend only on history and are
 //! identical on redelivery.
 
-use crate::config::{Threshold, ThresholdConfig};
+use crate::config::{BalanceThreshold, ThresholdConfig};
 use fen_api::{Client, ClientError};
 use fen_book::movement::Movement;
 use fen_ledger::{AccountId, Amount, Direction, Period, StatementQuery, Timestamp, Transfer};
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 #[derive(Clone)]
 pub(crate) struct ThresholdTracker {
     client: Client,
-    marks: Vec<(String, Threshold)>,
+    marks: Vec<(String, BalanceThreshold)>,
     balances: BTreeMap<u128, (u32, i128)>,
 }
 
@@ -22,17 +22,17 @@ pub(crate) struct ThresholdTracker {
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct CrossedThreshold {
     pub(crate) name: String,
-    pub(crate) level: Threshold,
+    pub(crate) level: BalanceThreshold,
     pub(crate) balance: i128,
 }
 
-fn signed(amount: Amount) -> i128 {
+fn to_signed_amount(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
 /// Returns the thresholds of an account that are crossed between two balances.
 fn crossed_thresholds(
-    marks: &[(String, Threshold)],
+    marks: &[(String, BalanceThreshold)],
     account: u128,
     before: i128,
     after: i128,
@@ -48,7 +48,7 @@ fn crossed_thresholds(
 impl ThresholdTracker {
     /// Creates a tracker for one event stream.
     pub(crate) fn new(client: Client, marks: &[ThresholdConfig]) -> Self {
-        let marks = marks.iter().filter_map(|mark| Some((mark.name.clone(), mark.level().ok()?)));
+        let marks = marks.iter().filter_map(|mark| Some((mark.name.clone(), mark.parse_threshold().ok()?)));
         Self { client, marks: marks.collect(), balances: BTreeMap::new() }
     }
 
@@ -58,7 +58,7 @@ impl ThresholdTracker {
         shard: u32,
         record: &Transfer,
     ) -> Result<Vec<CrossedThreshold>, ClientError> {
-        let delta = signed(Movement::of(record.flags, record.amount, Amount::default()).posted);
+        let delta = to_signed_amount(Movement::of(record.flags, record.amount, Amount::default()).posted);
         let sides = [(record.debit_account_id.get(), -delta), (record.credit_account_id.get(), delta)];
         let is_marked = |account: u128| self.marks.iter().any(|(_, level)| level.account == account);
         let sides: Vec<_> =
@@ -92,7 +92,7 @@ impl ThresholdTracker {
         let closing = closing.ok_or(ClientError::Garbled(
             "the statement of an account with a balance threshold has no closing balance",
         ))?;
-        Ok(signed(closing.credits_posted) - signed(closing.debits_posted))
+        Ok(to_signed_amount(closing.credits_posted) - to_signed_amount(closing.debits_posted))
     }
 }
 
@@ -102,8 +102,9 @@ mod tests {
 
     #[test]
     fn threshold_fires_once_per_breach() {
-        let level = Threshold { account: 5, ledger: 156, minor: 100, is_above: false };
-        let marks = [("low".to_owned(), level), ("other".to_owned(), Threshold { account: 6, ..level })];
+        let level = BalanceThreshold { account: 5, ledger: 156, minor: 100, is_above: false };
+        let marks =
+            [("low".to_owned(), level), ("other".to_owned(), BalanceThreshold { account: 6, ..level })];
         let fired: Vec<bool> = [120, 99, 50, 100, 99]
             .windows(2)
             .map(|pair| !crossed_thresholds(&marks, 5, pair[0], pair[1]).is_empty())

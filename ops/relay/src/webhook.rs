@@ -11,8 +11,8 @@ mod pacing;
 mod window;
 
 pub(crate) use dead_letters::DeadLetters;
-pub(crate) use endpoint::Endpoint;
-pub(crate) use pacing::Pacing;
+pub(crate) use endpoint::WebhookEndpoint;
+pub(crate) use pacing::RequestPacer;
 
 use crate::config::WebhookConfig;
 use crate::event::RelayEvent;
@@ -32,14 +32,14 @@ const BACKOFF_INITIAL: Duration = Duration::from_secs(1);
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The status of an endpoint that has returned 410.
-const DISABLED: &str =
+const ENDPOINT_DISABLED_MESSAGE: &str =
     "disabled, because the endpoint returned 410 Gone: correct or remove the webhook, then restart the relay";
 
 /// The state needed to deliver to one endpoint.
-pub(crate) struct Webhook {
+pub(crate) struct WebhookTarget {
     pub(crate) config: WebhookConfig,
-    pub(crate) endpoint: Endpoint,
-    pub(crate) pacing: Pacing,
+    pub(crate) endpoint: WebhookEndpoint,
+    pub(crate) pacing: RequestPacer,
     /// The webhook's subdirectory of the relay's state directory.
     pub(crate) dir: PathBuf,
     pub(crate) dead_letters: DeadLetters,
@@ -52,7 +52,7 @@ struct SavedPosition {
     saved_at: Instant,
 }
 
-impl Webhook {
+impl WebhookTarget {
     /// Delivers incoming pages until it is stopped.
     pub(crate) async fn run(self, mut pages: mpsc::Receiver<EventPage>, mut stop: watch::Receiver<bool>) {
         let webhook = Arc::new(self);
@@ -76,21 +76,21 @@ impl Webhook {
                 },
                 _stop = stop.changed() => break,
             }
-            while tasks.len() < webhook.pacing.parallel()
+            while tasks.len() < webhook.pacing.concurrency_limit()
                 && let Some((page, event)) = window.next()
             {
                 let webhook = webhook.clone();
                 tasks.spawn(async move {
-                    webhook.deliver(&event).await;
+                    webhook.deliver_with_retries(&event).await;
                     page
                 });
             }
-            reached = window.advance().or(reached);
+            reached = window.drain_completed_pages().or(reached);
             if saved.saved_at.elapsed() >= SAVE_INTERVAL {
                 webhook.save_position(reached.take(), &mut saved);
             }
         }
-        webhook.save_position(window.advance().or(reached), &mut saved);
+        webhook.save_position(window.drain_completed_pages().or(reached), &mut saved);
     }
 
     fn save_position(&self, reached: Option<DeliveryPosition>, saved: &mut SavedPosition) {
@@ -109,12 +109,16 @@ impl Webhook {
     }
 
     /// Sends an event once. Returns the reason and the delay before the next attempt if it is not accepted.
-    async fn attempt(&self, event: &RelayEvent, backoff: Duration) -> Result<(), (String, Duration)> {
+    async fn attempt_delivery(
+        &self,
+        event: &RelayEvent,
+        backoff: Duration,
+    ) -> Result<(), (String, Duration)> {
         let result = self.endpoint.send(event).await;
         let result = result.map_err(|failure| {
             let delay_max = Duration::from_secs(self.config.pause_seconds_max);
             let requested = failure.retry_delay.unwrap_or_default();
-            let delay = pacing::retry_delay(backoff, requested, pacing::jitter()).min(delay_max);
+            let delay = pacing::retry_delay(backoff, requested, pacing::random_jitter_byte()).min(delay_max);
             let is_overloaded = failure.status.is_some_and(pacing::is_overload);
             if is_overloaded {
                 self.pacing.slow_down();
@@ -136,19 +140,19 @@ impl Webhook {
         }
         // The responses to requests that were in flight must not hide this.
         if self.pacing.is_disabled() {
-            self.status.set_target_error(Some(DISABLED.to_owned()));
+            self.status.set_target_error(Some(ENDPOINT_DISABLED_MESSAGE.to_owned()));
         }
         result
     }
 
     /// Sends an event until it is accepted or dead-lettered. The events of a disabled endpoint stay in flight, so
     /// its position does not advance.
-    async fn deliver(&self, event: &RelayEvent) {
+    async fn deliver_with_retries(&self, event: &RelayEvent) {
         let backoff_max = Duration::from_secs(self.config.pause_seconds_max);
         let (mut backoff, mut attempts) = (BACKOFF_INITIAL, 0);
         let reason = loop {
-            self.pacing.ready().await;
-            let Err((reason, delay)) = self.attempt(event, backoff).await else { return };
+            self.pacing.wait_until_ready().await;
+            let Err((reason, delay)) = self.attempt_delivery(event, backoff).await else { return };
             attempts += 1;
             if attempts >= self.config.tries && !self.pacing.is_disabled() {
                 break reason;
@@ -175,7 +179,7 @@ mod tests {
     use std::task::{Context, Waker};
 
     /// Returns a webhook with one attempt per event. Its endpoint responds with the status in the event's body.
-    async fn webhook(dir: &Path, statuses: &StatusRegistry) -> Webhook {
+    async fn test_webhook(dir: &Path, statuses: &StatusRegistry) -> WebhookTarget {
         let respond = |body: String| std::future::ready(body.parse::<StatusCode>().unwrap());
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, secret) = (listener.local_addr().unwrap(), dir.join("secret"));
@@ -186,46 +190,48 @@ mod tests {
             secret.display()
         );
         let config: WebhookConfig = toml::from_str(&config).unwrap();
-        Webhook {
-            endpoint: Endpoint::new(&config).unwrap(),
-            pacing: Pacing::new(config.parallel),
+        WebhookTarget {
+            endpoint: WebhookEndpoint::new(&config).unwrap(),
+            pacing: RequestPacer::new(config.parallel),
             dir: dir.to_owned(),
             dead_letters: DeadLetters::open(dir).unwrap(),
-            status: statuses.add("shop"),
+            status: statuses.register_target("shop"),
             config,
         }
     }
 
-    fn event(status: u16) -> RelayEvent {
+    fn sample_event(status: u16) -> RelayEvent {
         RelayEvent { id: format!("1-{status}"), shard: 1, customer: 0, time: 0, body: status.to_string() }
     }
 
-    fn is_ready(webhook: &Webhook) -> bool {
-        std::pin::pin!(webhook.pacing.ready()).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+    fn is_ready(webhook: &WebhookTarget) -> bool {
+        std::pin::pin!(webhook.pacing.wait_until_ready())
+            .poll(&mut Context::from_waker(Waker::noop()))
+            .is_ready()
     }
 
     #[tokio::test]
     async fn overload_slows_the_whole_endpoint() {
         let (dir, statuses) = (tempfile::tempdir().unwrap(), StatusRegistry::default());
-        let (webhook, backoff) = (webhook(dir.path(), &statuses).await, Duration::from_mins(10));
-        webhook.attempt(&event(500), backoff).await.unwrap_err();
-        assert_eq!((is_ready(&webhook), webhook.pacing.parallel()), (true, 8));
-        webhook.attempt(&event(429), backoff).await.unwrap_err();
-        assert_eq!((is_ready(&webhook), webhook.pacing.parallel()), (false, 4));
-        webhook.attempt(&event(200), backoff).await.unwrap();
-        assert_eq!(webhook.pacing.parallel(), 5);
+        let (webhook, backoff) = (test_webhook(dir.path(), &statuses).await, Duration::from_mins(10));
+        webhook.attempt_delivery(&sample_event(500), backoff).await.unwrap_err();
+        assert_eq!((is_ready(&webhook), webhook.pacing.concurrency_limit()), (true, 8));
+        webhook.attempt_delivery(&sample_event(429), backoff).await.unwrap_err();
+        assert_eq!((is_ready(&webhook), webhook.pacing.concurrency_limit()), (false, 4));
+        webhook.attempt_delivery(&sample_event(200), backoff).await.unwrap();
+        assert_eq!(webhook.pacing.concurrency_limit(), 5);
     }
 
     #[tokio::test]
     async fn gone_endpoint_is_disabled_and_loses_no_event() {
         let (dir, statuses) = (tempfile::tempdir().unwrap(), StatusRegistry::default());
-        let webhook = Arc::new(webhook(dir.path(), &statuses).await);
+        let webhook = Arc::new(test_webhook(dir.path(), &statuses).await);
         let sender = webhook.clone();
-        let delivery = tokio::spawn(async move { sender.deliver(&event(410)).await });
+        let delivery = tokio::spawn(async move { sender.deliver_with_retries(&sample_event(410)).await });
         while statuses.report().targets[0].failures == 0 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        assert_eq!(statuses.report().targets[0].error.as_deref(), Some(DISABLED));
+        assert_eq!(statuses.report().targets[0].error.as_deref(), Some(ENDPOINT_DISABLED_MESSAGE));
         assert!(!is_ready(&webhook) && !delivery.is_finished());
         assert_eq!(webhook.dead_letters.count(), 0);
     }

@@ -10,12 +10,12 @@ use tar::{Builder, EntryType, Header};
 pub(crate) const FEN_UID: u64 = 10_001;
 
 /// A reproducible tar archive that contains no details of the build machine.
-pub(crate) struct Archive {
+pub(crate) struct ReproducibleTar {
     builder: Builder<Vec<u8>>,
     directories: BTreeSet<String>,
 }
 
-impl Archive {
+impl ReproducibleTar {
     pub(crate) fn new() -> Self {
         Self { builder: Builder::new(Vec::new()), directories: BTreeSet::new() }
     }
@@ -66,9 +66,13 @@ impl Archive {
 
 /// Builds `fen-VERSION-MACHINE-linux.tar.gz`: the package contents in one directory, which can be copied to
 /// `/` or `/usr/local` or run in place.
-pub(crate) fn tarball(release: &Release, files: &[PackageFile], out: &Path) -> Result<PathBuf, PackageError> {
+pub(crate) fn build_tarball(
+    release: &Release,
+    files: &[PackageFile],
+    out: &Path,
+) -> Result<PathBuf, PackageError> {
     let name = format!("fen-{}-{}-linux", release.version, release.machine);
-    let mut archive = Archive::new();
+    let mut archive = ReproducibleTar::new();
     for file in files {
         let path = file.path.strip_prefix("usr/").unwrap_or(&file.path);
         archive.add_file(&format!("{name}/{path}"), file.mode, &file.bytes)?;

@@ -16,7 +16,7 @@ pub(crate) struct PackageFile {
 const FILE_MODE: u32 = 0o644;
 const EXECUTABLE_MODE: u32 = 0o755;
 /// The documentation directory.
-const DOC: &str = "usr/share/doc/fen";
+const DOC_DIRECTORY: &str = "usr/share/doc/fen";
 
 /// Files copied unchanged from the source tree, as (source, destination) pairs.
 const COPIED_FILES: &[(&str, &str)] = &[
@@ -52,13 +52,13 @@ const COPIED_DIRECTORIES: &[(&str, &str)] = &[
     ("docs/tutorial", "usr/share/doc/fen/docs/tutorial"),
 ];
 
-const COMPLETIONS: &[(&str, &str)] = &[
+const SHELL_COMPLETION_PATHS: &[(&str, &str)] = &[
     ("bash", "usr/share/bash-completion/completions/fen"),
     ("zsh", "usr/share/zsh/vendor-completions/_fen"),
     ("fish", "usr/share/fish/vendor_completions.d/fen.fish"),
 ];
 
-pub(crate) fn sources() -> PathBuf {
+pub(crate) fn workspace_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
@@ -77,8 +77,8 @@ pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>, PackageError> {
 }
 
 /// Returns all package files, sorted by path.
-pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
-    let sources = sources();
+pub(crate) fn collect_package_files(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
+    let sources = workspace_root();
     let mut files = vec![PackageFile {
         path: "usr/bin/fen".into(),
         mode: EXECUTABLE_MODE,
@@ -109,18 +109,18 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
             }
         }
     }
-    for (shell, to) in COMPLETIONS {
+    for (shell, to) in SHELL_COMPLETION_PATHS {
         let bytes = run_fen(&release.program, &["completions", shell])?;
         files.push(PackageFile { path: (*to).into(), mode: FILE_MODE, bytes });
     }
-    files.extend(pages(release)?);
+    files.extend(generate_man_pages(release)?);
     files.sort_by(|one, other| one.path.cmp(&other.path));
-    debug_assert!(files.iter().any(|file| file.path.starts_with(DOC)));
+    debug_assert!(files.iter().any(|file| file.path.starts_with(DOC_DIRECTORY)));
     Ok(files)
 }
 
 /// Returns the man pages that `fen manual` generates, one per command.
-fn pages(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
+fn generate_man_pages(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let directory = std::env::temp_dir().join(format!("fen-manual-{}", std::process::id()));
     let path = directory.to_str().ok_or("temporary directory path is not valid UTF-8")?;
     run_fen(&release.program, &["manual", path])?;

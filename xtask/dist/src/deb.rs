@@ -1,20 +1,20 @@
 //! The Debian package: an `ar` archive of a format line, the control files and the contents (deb(5)).
 
-use crate::archive::Archive;
+use crate::archive::ReproducibleTar;
 use crate::contents::{PackageFile, gzip};
-use crate::image::libraries;
+use crate::image::required_shared_libraries;
 use crate::{PackageError, Release};
 use std::path::{Path, PathBuf};
 
 /// The maintainer scripts that run during installation and removal. Each file documents itself.
-const SCRIPTS: &[(&str, &str)] = &[
+const MAINTAINER_SCRIPTS: &[(&str, &str)] = &[
     ("postinst", include_str!("../../../ops/deploy/package/postinst")),
     ("prerm", include_str!("../../../ops/deploy/package/prerm")),
     ("postrm", include_str!("../../../ops/deploy/package/postrm")),
 ];
 
 /// Returns Debian's name for the CPU architecture.
-fn architecture(machine: &str) -> &str {
+fn debian_architecture(machine: &str) -> &str {
     match machine {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
@@ -24,25 +24,29 @@ fn architecture(machine: &str) -> &str {
 
 /// Returns the newest glibc version that the program's symbols require.
 fn libc_version(program: &[u8]) -> Option<(u32, u32)> {
-    const NAME: &[u8] = b"GLIBC_";
-    let versions =
-        program.windows(NAME.len() + 6).filter(|window| window.starts_with(NAME)).filter_map(|window| {
-            let text =
-                std::str::from_utf8(window.get(NAME.len()..)?.split(|byte| *byte == 0).next()?).ok()?;
+    const GLIBC_VERSION_PREFIX: &[u8] = b"GLIBC_";
+    let versions = program
+        .windows(GLIBC_VERSION_PREFIX.len() + 6)
+        .filter(|window| window.starts_with(GLIBC_VERSION_PREFIX))
+        .filter_map(|window| {
+            let text = std::str::from_utf8(
+                window.get(GLIBC_VERSION_PREFIX.len()..)?.split(|byte| *byte == 0).next()?,
+            )
+            .ok()?;
             let mut parts = text.split('.').map(str::parse::<u32>);
             Some((parts.next()?.ok()?, parts.next()?.ok()?))
         });
     versions.max()
 }
 
-fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageError> {
+fn render_control_file(release: &Release, files: &[PackageFile]) -> Result<String, PackageError> {
     let program =
         files.iter().find(|file| file.path == "usr/bin/fen").ok_or("package does not contain usr/bin/fen")?;
     let kilobytes: usize = files.iter().map(|file| file.bytes.len().div_ceil(1024)).sum();
     let libc = libc_version(&program.bytes)
         .map(|(major, minor)| format!(" (>= {major}.{minor})"))
         .unwrap_or_default();
-    let uses_kafka = libraries(&release.program.with_file_name("fen-relay"))?
+    let uses_kafka = required_shared_libraries(&release.program.with_file_name("fen-relay"))?
         .iter()
         .any(|library| library.contains("librdkafka"));
     let kafka = if uses_kafka { ", librdkafka1" } else { "" };
@@ -53,7 +57,7 @@ fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageEr
          Description: core-banking ledger\n Accounts, transfers, loans and payment files in double-entry books that are \
          durable before\n they respond, on one machine or replicated over several.\n",
         release.version,
-        architecture(release.machine),
+        debian_architecture(release.machine),
     ))
 }
 
@@ -67,13 +71,17 @@ fn append_member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
     }
 }
 
-pub(crate) fn package(release: &Release, files: &[PackageFile], out: &Path) -> Result<PathBuf, PackageError> {
-    let mut control_archive = Archive::new();
-    control_archive.add_file("./control", 0o644, control(release, files)?.as_bytes())?;
-    for (name, text) in SCRIPTS {
+pub(crate) fn build_deb_package(
+    release: &Release,
+    files: &[PackageFile],
+    out: &Path,
+) -> Result<PathBuf, PackageError> {
+    let mut control_archive = ReproducibleTar::new();
+    control_archive.add_file("./control", 0o644, render_control_file(release, files)?.as_bytes())?;
+    for (name, text) in MAINTAINER_SCRIPTS {
         control_archive.add_file(&format!("./{name}"), 0o755, text.as_bytes())?;
     }
-    let mut contents = Archive::new();
+    let mut contents = ReproducibleTar::new();
     for file in files {
         contents.add_file(&format!("./{}", file.path), file.mode, &file.bytes)?;
     }
@@ -81,7 +89,7 @@ pub(crate) fn package(release: &Release, files: &[PackageFile], out: &Path) -> R
     append_member(&mut package, "debian-binary", b"2.0\n");
     append_member(&mut package, "control.tar.gz", &gzip(&control_archive.finish()?)?);
     append_member(&mut package, "data.tar.gz", &gzip(&contents.finish()?)?);
-    let path = out.join(format!("fen_{}_{}.deb", release.version, architecture(release.machine)));
+    let path = out.join(format!("fen_{}_{}.deb", release.version, debian_architecture(release.machine)));
     std::fs::write(&path, package)?;
     Ok(path)
 }

@@ -38,17 +38,17 @@ fn run_fen(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> 
     Ok(output.stdout)
 }
 
-fn pack(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
+fn build_packages(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
     let version_output = String::from_utf8(run_fen(program, &["--version"])?)?;
     let version =
         version_output.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
     let release = Release { program: program.to_owned(), version, machine: std::env::consts::ARCH };
     std::fs::create_dir_all(out)?;
-    let files = contents::files(&release)?;
+    let files = contents::collect_package_files(&release)?;
     let packages = [
-        archive::tarball(&release, &files, out)?,
-        deb::package(&release, &files, out)?,
-        image::image(&release, &files, out)?,
+        archive::build_tarball(&release, &files, out)?,
+        deb::build_deb_package(&release, &files, out)?,
+        image::build_container_image(&release, &files, out)?,
     ];
     Ok(packages.into())
 }
@@ -69,7 +69,7 @@ fn main() -> ExitCode {
                 return ExitCode::from(2);
             }
         };
-    let result = pack(Path::new(program), Path::new(out)).and_then(|packages| {
+    let result = build_packages(Path::new(program), Path::new(out)).and_then(|packages| {
         for package in &packages {
             let size = std::fs::metadata(package)?.len();
             println!("{} ({}.{} MB)", package.display(), size / 1_000_000, size / 100_000 % 10);

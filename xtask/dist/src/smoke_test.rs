@@ -1,6 +1,6 @@
 //! Smoke tests: installs each package in an isolated location and runs a small workload.
 
-use crate::contents::sources;
+use crate::contents::workspace_root;
 use crate::{PackageError, archive::FEN_UID};
 use flate2::read::GzDecoder;
 use serde_json::Value;
@@ -68,13 +68,13 @@ fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> 
     Ok(())
 }
 
-fn unpack(archive: &Path, destination: &Path) -> Result<(), PackageError> {
+fn unpack_tarball(archive: &Path, destination: &Path) -> Result<(), PackageError> {
     Ok(tar::Archive::new(GzDecoder::new(File::open(archive)?)).unpack(destination)?)
 }
 
 fn test_tarball(package: &Path) -> Result<(), PackageError> {
     let scratch = TempDirectory::new("tarball")?;
-    unpack(package, &scratch.0)?;
+    unpack_tarball(package, &scratch.0)?;
     let directory = std::fs::read_dir(&scratch.0)?.next().ok_or("tarball contains no directory")??.path();
     let (program, data_directory) = (directory.join("bin/fen"), scratch.0.join("books"));
     run_workload(&[path_str(&program)?], path_str(&data_directory)?)
@@ -88,7 +88,7 @@ fn path_str(path: &Path) -> Result<&str, PackageError> {
 /// its root.
 fn test_image(package: &Path) -> Result<(), PackageError> {
     let scratch = TempDirectory::new("image")?;
-    unpack(package, &scratch.0)?;
+    unpack_tarball(package, &scratch.0)?;
     let blob = |descriptor: &Value| -> Result<PathBuf, PackageError> {
         let digest = descriptor["digest"].as_str().ok_or("blob descriptor has no digest")?;
         Ok(scratch.0.join("blobs").join(digest.replace(':', "/")))
@@ -132,7 +132,7 @@ pub(crate) fn run(packages: &[PathBuf]) -> Result<(), PackageError> {
         println!("skipped testing the Debian package: dpkg is not installed");
         return Ok(());
     }
-    let status = Command::new(sources().join("ops/deploy/package/try")).arg(deb).status()?;
+    let status = Command::new(workspace_root().join("ops/deploy/package/try")).arg(deb).status()?;
     if !status.success() {
         return Err(format!("{} failed to install or run: {status}", deb.display()).into());
     }

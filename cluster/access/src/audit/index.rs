@@ -30,7 +30,7 @@ pub(super) fn index_path(log_path: &Path) -> PathBuf {
 }
 
 /// Returns the key for a name or a subject.
-pub(super) fn key(text: &str) -> u32 {
+pub(super) fn index_key(text: &str) -> u32 {
     // FNV-1a, which must stay the same in every release.
     let hash = text.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
@@ -66,10 +66,12 @@ pub fn query_subject(query: &str) -> Option<String> {
 }
 
 /// Returns all keys under which a line is indexed.
-pub(super) fn keys(entry: &AuditEntry) -> impl Iterator<Item = u32> {
-    let names =
-        [&entry.who, &entry.released_by].into_iter().filter(|name| !name.is_empty()).map(|name| key(name));
-    names.chain(extract_subjects(&entry.about).into_iter().map(|subject| key(&subject)))
+pub(super) fn entry_index_keys(entry: &AuditEntry) -> impl Iterator<Item = u32> {
+    let names = [&entry.who, &entry.released_by]
+        .into_iter()
+        .filter(|name| !name.is_empty())
+        .map(|name| index_key(name));
+    names.chain(extract_subjects(&entry.about).into_iter().map(|subject| index_key(&subject)))
 }
 
 /// Builds the index entries by reading a log file.
@@ -85,7 +87,7 @@ pub(super) fn build_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
         if let (Ok(entry), Ok(offset)) =
             (serde_json::from_slice::<AuditEntry>(&line), u32::try_from(position))
         {
-            line_entries.extend(keys(&entry).map(|key| (key, offset)));
+            line_entries.extend(entry_index_keys(&entry).map(|key| (key, offset)));
         }
         position += length as u64;
     }

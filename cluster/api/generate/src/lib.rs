@@ -14,27 +14,27 @@ use std::path::{Path, PathBuf};
 /// A code generation error. The message names the line in the protocol file.
 pub type GenerateError = Box<dyn std::error::Error>;
 
-fn api() -> PathBuf {
+fn api_crate_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// Returns the path of the protocol file.
-pub fn protocol() -> PathBuf {
-    api().join("proto/fen.proto")
+pub fn proto_file_path() -> PathBuf {
+    api_crate_directory().join("proto/fen.proto")
 }
 
 /// Returns the path of the checked-in generated code.
 pub fn generated_path() -> PathBuf {
-    api().join("src/wire.generated.rs")
+    api_crate_directory().join("src/wire.generated.rs")
 }
 
 /// Computes FNV-1a, the same way as `fen-api`.
-fn hash(bytes: &[u8]) -> u64 {
+fn fnv1a_hash(bytes: &[u8]) -> u64 {
     let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, step)
 }
 
-fn compile(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
+fn compile_proto_file(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
     let directory = protocol.parent().ok_or("protocol path has no parent directory")?;
     Ok(protox::compile([protocol], [directory])?)
 }
@@ -43,17 +43,17 @@ fn compile(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
 ///
 /// # Errors
 /// Returns an error if the protocol is malformed or the temporary directory is not writable.
-pub fn rust() -> Result<String, GenerateError> {
+pub fn generate_rust_code() -> Result<String, GenerateError> {
     let directory = std::env::temp_dir().join(format!("fen-api-{}", std::process::id()));
     std::fs::create_dir_all(&directory)?;
     let compiled = tonic_prost_build::configure()
         .bytes(".fen.v1.PackedBatch")
         .bytes(".fen.v1.PackedResults")
         .out_dir(&directory)
-        .compile_fds(compile(&protocol())?);
+        .compile_fds(compile_proto_file(&proto_file_path())?);
     let text = compiled.and_then(|()| std::fs::read_to_string(directory.join("fen.v1.rs")));
     std::fs::remove_dir_all(&directory)?;
-    let hash = hash(&std::fs::read(protocol())?);
+    let hash = fnv1a_hash(&std::fs::read(proto_file_path())?);
     Ok(format!(
         "// Generated from `proto/fen.proto` by `cargo xtask proto`. Do not edit.\n\
          /// The hash of the protocol file from which this code was generated.\n\
@@ -63,9 +63,9 @@ pub fn rust() -> Result<String, GenerateError> {
 }
 
 /// Lists the service and the Rust name of each method.
-fn methods(protocol: &Path) -> Result<Vec<(String, String)>, GenerateError> {
+fn list_service_methods(protocol: &Path) -> Result<Vec<(String, String)>, GenerateError> {
     let mut methods = Vec::new();
-    for service in compile(protocol)?.file.iter().flat_map(|file| &file.service) {
+    for service in compile_proto_file(protocol)?.file.iter().flat_map(|file| &file.service) {
         for method in &service.method {
             let mut name = String::new();
             for character in method.name().chars() {
@@ -87,8 +87,10 @@ fn with_default_methods(mut code: String) -> Result<String, GenerateError> {
             drop(request);
             Err(tonic::Status::unimplemented("not implemented by this server"))
         }"#;
-    let released = methods(&api().join("../../compat/0.3.0/fen.proto"))?;
-    for (service, method) in methods(&protocol())?.iter().filter(|method| !released.contains(method)) {
+    let released = list_service_methods(&api_crate_directory().join("../../compat/0.3.0/fen.proto"))?;
+    for (service, method) in
+        list_service_methods(&proto_file_path())?.iter().filter(|method| !released.contains(method))
+    {
         let mut end = 0;
         for marker in [format!("pub trait {service}:"), format!("async fn {method}("), ";".to_owned()] {
             end += code[end..]
@@ -102,15 +104,15 @@ fn with_default_methods(mut code: String) -> Result<String, GenerateError> {
 
 /// Returns the path of the checked-in `FileDescriptorSet`, which nodes serve through gRPC reflection.
 pub fn descriptors_path() -> PathBuf {
-    api().join("src/descriptors.bin")
+    api_crate_directory().join("src/descriptors.bin")
 }
 
 /// Returns the protocol's descriptors, without comments.
 ///
 /// # Errors
 /// Returns an error if the protocol is malformed.
-pub fn descriptors() -> Result<FileDescriptorSet, GenerateError> {
-    let mut set = compile(&protocol())?;
+pub fn compile_descriptors() -> Result<FileDescriptorSet, GenerateError> {
+    let mut set = compile_proto_file(&proto_file_path())?;
     set.file.iter_mut().for_each(|file| file.source_code_info = None);
     Ok(set)
 }
@@ -118,10 +120,10 @@ pub fn descriptors() -> Result<FileDescriptorSet, GenerateError> {
 /// Regenerates the checked-in files.
 ///
 /// # Errors
-/// Returns an error in the same cases as [`rust`], or if a file cannot be written.
+/// Returns an error in the same cases as [`generate_rust_code`], or if a file cannot be written.
 pub fn write() -> Result<(), GenerateError> {
-    std::fs::write(descriptors_path(), descriptors()?.encode_to_vec())?;
-    Ok(std::fs::write(generated_path(), rust()?)?)
+    std::fs::write(descriptors_path(), compile_descriptors()?.encode_to_vec())?;
+    Ok(std::fs::write(generated_path(), generate_rust_code()?)?)
 }
 
 /// Lists every name that a client may have compiled in, one per line: message fields with number and type,
@@ -129,12 +131,12 @@ pub fn write() -> Result<(), GenerateError> {
 ///
 /// # Errors
 /// Returns an error if the protocol is malformed.
-pub fn names(protocol: &Path) -> Result<Vec<String>, GenerateError> {
-    Ok(names_in(&compile(protocol)?))
+pub fn list_protocol_names(protocol: &Path) -> Result<Vec<String>, GenerateError> {
+    Ok(list_descriptor_names(&compile_proto_file(protocol)?))
 }
 
 /// Lists the same names from a descriptor set.
-pub fn names_in(protocol: &FileDescriptorSet) -> Vec<String> {
+pub fn list_descriptor_names(protocol: &FileDescriptorSet) -> Vec<String> {
     let mut names = Vec::new();
     for file in &protocol.file {
         let package = file.package().to_owned();

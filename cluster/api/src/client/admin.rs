@@ -5,7 +5,7 @@ use super::retry::LONG_ATTEMPT_TIMEOUT;
 use super::{Client, ClientFuture, call};
 use crate::error::ClientError;
 use crate::findings::{self, Finding};
-use crate::services::cluster;
+use crate::services::new_cluster_client;
 use crate::token::AuthChannel;
 use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::BusinessDate;
@@ -20,28 +20,31 @@ const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
 impl Client {
     /// Returns the cluster status as seen by the first node that responds.
     pub async fn status(&self) -> Result<wire::StatusReply, ClientError> {
-        call!(self.call, cluster.status(wire::StatusRequest {})).await
+        call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await
     }
 
     /// Returns whether each group can currently commit, as seen by the first node that responds.
     pub async fn health(&self) -> Result<wire::HealthReply, ClientError> {
-        call!(self.call, cluster.health(wire::HealthRequest {})).await
+        call!(self.call_with_retry, new_cluster_client.health(wire::HealthRequest {})).await
     }
 
     /// Like [`Self::health`], and also returns the entries of `refusals` and `refused` with their codes.
     pub async fn health_with_findings(&self) -> Result<(wire::HealthReply, Vec<Finding>), ClientError> {
         let call = |channel| async move {
-            cluster(channel).health(wire::HealthRequest {}).await.map(findings::with_items)
+            new_cluster_client(channel)
+                .health(wire::HealthRequest {})
+                .await
+                .map(findings::attach_metadata_items)
         };
-        let (reply, items): (wire::HealthReply, String) = self.call(call).await?;
-        let findings = findings::of_health(&reply, &items);
+        let (reply, items): (wire::HealthReply, String) = self.call_with_retry(call).await?;
+        let findings = findings::from_health_reply(&reply, &items);
         Ok((reply, findings))
     }
 
     /// Reports a backup to the first node that responds, for its metrics.
     pub fn report_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
         let message = wire::BackupTakenRequest { at_ms, is_checked };
-        call!(move self.admin_call, cluster.note_backup(message))
+        call!(move self.admin_call, new_cluster_client.note_backup(message))
     }
 
     /// Initialises the cluster.
@@ -58,64 +61,64 @@ impl Client {
         replicas: u32,
     ) -> ClientFuture<'_, ()> {
         let message = wire::InitRequest { nodes, shards, replicas };
-        call!(move self.admin_call, cluster.init(message))
+        call!(move self.admin_call, new_cluster_client.init(message))
     }
 
     /// Transfers the leadership of a group.
     pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::TransferLeaderRequest { group, to };
-        call!(move self.admin_call, cluster.transfer_leader(message))
+        call!(move self.admin_call, new_cluster_client.transfer_leader(message))
     }
 
     /// Adds a node to the cluster.
     pub fn add_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.admin_call, cluster.add_node(node))
+        call!(move self.admin_call, new_cluster_client.add_node(node))
     }
 
     /// Replaces a lost node with a new one.
     pub fn replace_node(&self, lost: u64, node: wire::Node) -> ClientFuture<'_, ()> {
         let message = wire::ReplaceNodeRequest { lost, node: Some(node) };
-        call!(move self.admin_call, cluster.replace_node(message))
+        call!(move self.admin_call, new_cluster_client.replace_node(message))
     }
 
     /// Moves a running node's replicas to other nodes and removes it permanently.
     pub fn remove_node(&self, node: u64) -> ClientFuture<'_, ()> {
         let message = wire::RemoveNodeRequest { node };
-        call!(move self.admin_call, cluster.remove_node(message))
+        call!(move self.admin_call, new_cluster_client.remove_node(message))
     }
 
     /// Changes a node's addresses.
     pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.admin_call, cluster.move_node(node))
+        call!(move self.admin_call, new_cluster_client.move_node(node))
     }
 
     /// Moves a group's replica to another node.
     pub fn move_replica(&self, group: u32, from: u64, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::MoveReplicaRequest { group, from, to };
-        call!(move self.admin_call, cluster.move_replica(message))
+        call!(move self.admin_call, new_cluster_client.move_replica(message))
     }
 
     /// Adds a shard with the next number on these nodes. It takes over half of the customers of `from` or, if
     /// `from` is 0, of the shard with the most customers.
     pub fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> ClientFuture<'_, ()> {
         let message = wire::AddShardRequest { group, nodes, from };
-        call!(move self.admin_call, cluster.add_shard(message))
+        call!(move self.admin_call, new_cluster_client.add_shard(message))
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state. Empty once it has.
     pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
-        Ok(call!(self.call, cluster.get_plan(wire::PlanRequest {})).await?.steps)
+        Ok(call!(self.call_with_retry, new_cluster_client.get_plan(wire::PlanRequest {})).await?.steps)
     }
 
     /// Returns the versions that each node supports.
     pub async fn releases(&self) -> Result<Vec<wire::NodeRelease>, ClientError> {
-        Ok(call!(self.call, cluster.releases(wire::ReleasesRequest {})).await?.nodes)
+        Ok(call!(self.call_with_retry, new_cluster_client.releases(wire::ReleasesRequest {})).await?.nodes)
     }
 
     /// Raises the cluster's behaviour version to the given one, or to the newest that its nodes support.
     pub fn upgrade(&self, behaviour: Option<u16>) -> ClientFuture<'_, ()> {
         let message = wire::UpgradeRequest { behaviour: behaviour.map_or(0, u32::from) };
-        call!(move self.admin_call, cluster.upgrade(message))
+        call!(move self.admin_call, new_cluster_client.upgrade(message))
     }
 
     /// Has every replica of every shard recalculate its totals and check every loan. Loans are checked in
@@ -139,8 +142,8 @@ impl Client {
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<(wire::VerifyReply, Vec<String>, Vec<Finding>), ClientError> {
         let call = |channel| async move {
-            let mut node = cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            node.verify(wire::VerifyRequest {}).await.map(findings::with_items)
+            let mut node = new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+            node.verify(wire::VerifyRequest {}).await.map(findings::attach_metadata_items)
         };
         let (mut reply, items): (wire::VerifyReply, String) =
             self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
@@ -163,7 +166,7 @@ impl Client {
                 }
             }
         }
-        let mut findings = findings::of_verification(&reply, &items);
+        let mut findings = findings::from_verify_reply(&reply, &items);
         for replica in &mut reply.members {
             let location = (Some(replica.node), Some(replica.group));
             let own = incomplete.iter().filter(|finding| (finding.node, finding.shard) == location);
@@ -182,7 +185,7 @@ impl Client {
         let (mut found, mut first) = (wire::VerifyLoansReply::default(), 0);
         while u64::from(first) < replica.loans {
             let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
-            let reply = call!(self.call, cluster.verify_loans(message)).await?;
+            let reply = call!(self.call_with_retry, new_cluster_client.verify_loans(message)).await?;
             if reply.next <= first {
                 return Err(ClientError::Refused(
                     "the replica has fewer loans than it first reported".to_owned(),
@@ -199,7 +202,7 @@ impl Client {
     /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.
     pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveRequest { before: before.get() };
-        Ok(call!(self.call_long, cluster.archive(message)).await?.members)
+        Ok(call!(self.call_long, new_cluster_client.archive(message)).await?.members)
     }
 
     /// Sends an administrative command.
@@ -209,6 +212,6 @@ impl Client {
         F: FnMut(AuthChannel) -> A + Send + 'a,
         A: Future<Output = Result<Response<T>, Status>> + Send + 'a,
     {
-        Box::pin(async move { self.call(call).await.map(|_| ()) })
+        Box::pin(async move { self.call_with_retry(call).await.map(|_| ()) })
     }
 }

@@ -1,10 +1,10 @@
 //! Client calls for accounts and transfers, and the sending of merged batches.
 
 use super::{Client, call};
-use crate::batching::{self, BatchSender, Batcher, MergedAttempt, Submitted};
+use crate::batching::{self, BatchSender, Batcher, MergedAttempt, SubmissionResults};
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
-use crate::services::ledger;
+use crate::services::new_ledger_client;
 use crate::{MERGED_KEY, READ_KEY, RETRIED_KEY, retried_chains, wire};
 use bytes::Bytes;
 use fen_book::{
@@ -29,13 +29,14 @@ impl Client {
         let packed = records::pack_accounts(accounts);
         let submitted =
             Box::pin(self.submit_since(Instant::now(), wire::RecordKind::Accounts, packed)).await?;
-        let mut outcomes = outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
+        let mut outcomes =
+            unpack_outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
         if submitted.was_retried {
             let look_up = |events: Vec<Account>| async move {
                 let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
                 self.lookup_accounts(&ids).await
             };
-            Box::pin(retried_chains::correct(accounts, &mut outcomes, look_up)).await;
+            Box::pin(retried_chains::correct_retried_outcomes(accounts, &mut outcomes, look_up)).await;
         }
         Ok(outcomes)
     }
@@ -48,13 +49,14 @@ impl Client {
         transfers: &[Transfer],
     ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientError> {
         let submitted = batching::submit(self, transfers).await?;
-        let mut outcomes = outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
+        let mut outcomes =
+            unpack_outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
         if submitted.was_retried {
             let look_up = |events: Vec<Transfer>| async move {
                 let ids: Vec<TransferId> = events.into_iter().map(|event| event.id).collect();
                 self.lookup_transfers(&ids).await
             };
-            Box::pin(retried_chains::correct(transfers, &mut outcomes, look_up)).await;
+            Box::pin(retried_chains::correct_retried_outcomes(transfers, &mut outcomes, look_up)).await;
         }
         Ok(outcomes)
     }
@@ -74,14 +76,14 @@ impl Client {
         started: Instant,
         kind: wire::RecordKind,
         records: Bytes,
-    ) -> Result<Submitted, ClientError> {
+    ) -> Result<SubmissionResults, ClientError> {
         let message = wire::PackedBatch { kind: kind.into(), records };
         let mut attempts = 0_u32;
         let send = |connection| {
             attempts += 1;
             let (message, is_retry) = (message.clone(), attempts > 1);
             async move {
-                let response = ledger(connection).submit(message).await?;
+                let response = new_ledger_client(connection).submit(message).await?;
                 let was_retried = is_retry || response.metadata().contains_key(RETRIED_KEY);
                 Ok(response.map(|reply| (reply, was_retried)))
             }
@@ -91,13 +93,13 @@ impl Client {
         let (reply, was_retried) = self.call_with_timeouts(timeout, options.attempt, send).await?;
         let results = records::unpack_results(&reply.results)
             .ok_or(ClientError::Garbled("results have an invalid length"))?;
-        Ok(Submitted { results, was_retried })
+        Ok(SubmissionResults { results, was_retried })
     }
 
     /// Returns the current state of the accounts.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
-        let found = call!(self.call, ledger.lookup_accounts(message)).await?.found;
+        let found = call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?.found;
         found
             .iter()
             .map(|found| found.account.as_ref().map(records::account).transpose())
@@ -108,7 +110,7 @@ impl Client {
     /// Returns the transfers with these ids.
     pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
-        transfers(&call!(self.call, ledger.lookup_transfers(message)).await?)
+        decode_transfers(&call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?)
     }
 
     /// Returns the transfers with these ids, which must be between two accounts that every shard holds a part of. The id
@@ -121,24 +123,26 @@ impl Client {
         let send = |connection| {
             let mut request = Request::new(message.clone());
             request.metadata_mut().insert(READ_KEY, MetadataValue::from_static("internal"));
-            async move { ledger(connection).lookup_transfers(request).await }
+            async move { new_ledger_client(connection).lookup_transfers(request).await }
         };
-        transfers(&self.call(send).await?)
+        decode_transfers(&self.call_with_retry(send).await?)
     }
 
     /// Returns an account's transfers.
     pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::account_filter_message(filter);
-        Ok(transfers(&call!(self.call, ledger.get_account_transfers(message)).await?)?
-            .into_iter()
-            .flatten()
-            .collect())
+        Ok(decode_transfers(
+            &call!(self.call_with_retry, new_ledger_client.get_account_transfers(message)).await?,
+        )?
+        .into_iter()
+        .flatten()
+        .collect())
     }
 
     /// Returns an account's balances after each of its transfers.
     pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
         let message = records::account_filter_message(filter);
-        Ok(call!(self.call, ledger.get_account_balances(message))
+        Ok(call!(self.call_with_retry, new_ledger_client.get_account_balances(message))
             .await?
             .lines
             .iter()
@@ -149,7 +153,7 @@ impl Client {
     /// Returns an account and its open pending transfers, read atomically.
     pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
         let message = wire::PositionRequest { account_id: records::halves(id.get()) };
-        let position = call!(self.call, ledger.get_position(message)).await?;
+        let position = call!(self.call_with_retry, new_ledger_client.get_position(message)).await?;
         let account = position.account.as_ref().map(records::account).transpose();
         let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
         let pendings = position.pendings.iter().map(records::open_pending).collect();
@@ -162,7 +166,11 @@ impl BatchSender for Client {
         &self.shared.batcher
     }
 
-    async fn send_alone(&self, transfers: &[Transfer], started: Instant) -> Result<Submitted, ClientError> {
+    async fn send_alone(
+        &self,
+        transfers: &[Transfer],
+        started: Instant,
+    ) -> Result<SubmissionResults, ClientError> {
         self.submit_since(started, wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
     }
 
@@ -173,7 +181,7 @@ impl BatchSender for Client {
         let is_anonymous =
             shared.follows_leader && shared.token.is_none() && shared.options.security.is_none();
         let (shards, is_responsive) =
-            self.nodes(|nodes| (nodes.announced_shards(index), nodes.is_responsive(index)));
+            self.with_nodes(|nodes| (nodes.announced_shards(index), nodes.is_responsive(index)));
         if shards.is_none() && !(is_anonymous && is_responsive) {
             return MergedAttempt::NotSent;
         }
@@ -183,15 +191,15 @@ impl BatchSender for Client {
         let mut request = Request::new(wire::PackedBatch { kind, records });
         request.metadata_mut().insert(MERGED_KEY, MetadataValue::from_static("true"));
         request.set_timeout(timeout);
-        let mut service = ledger(connection);
+        let mut service = new_ledger_client(connection);
         let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
             return MergedAttempt::Failed;
         };
-        shared.first_response.record(Some(&Ok(())));
+        shared.first_response.record_outcome(Some(&Ok(())));
         self.record_response(index, response.metadata());
         let was_retried = response.metadata().contains_key(RETRIED_KEY);
         records::unpack_results(&response.get_ref().results).map_or(MergedAttempt::Failed, |results| {
-            MergedAttempt::Succeeded(Submitted { results, was_retried })
+            MergedAttempt::Succeeded(SubmissionResults { results, was_retried })
         })
     }
 }
@@ -200,13 +208,13 @@ pub(crate) fn id_message(id: u128) -> wire::Uint128 {
     records::halves(id).unwrap_or_default()
 }
 
-pub(crate) fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
+pub(crate) fn decode_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
     let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
     let transfers: Result<_, String> = message.found.iter().map(decode).collect();
     transfers.map_err(|_| ClientError::Garbled("invalid transfer record"))
 }
 
-fn outcomes<S>(
+fn unpack_outcomes<S>(
     results: Vec<PackedResult>,
     count: usize,
     status: impl Fn(u16) -> Option<S>,

@@ -2,9 +2,11 @@
 //! call timed out.
 
 use super::Client;
-use crate::error::{ClientError, ErrorCode, code_of};
-use crate::liveness::{PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, message, responds};
-use crate::nodes::Nodes;
+use crate::error::{ClientError, ErrorCode, error_code_of};
+use crate::liveness::{
+    PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, format_status_with_causes, responds_to_probe,
+};
+use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
 use crate::token::AuthChannel;
 use crate::{ACCEPTS_MERGED_KEY, AGE_KEY, LEADER_KEY, RETRY_KEY};
@@ -20,7 +22,7 @@ const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 impl Client {
-    /// Like [`Client::call`], with longer timeouts for slow calls, where a retry would only double the
+    /// Like [`Client::call_with_retry`], with longer timeouts for slow calls, where a retry would only double the
     /// duration.
     pub(crate) async fn call_long<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
@@ -38,7 +40,7 @@ impl Client {
 
     /// Sends a request until a node responds, starting with the last node that succeeded and then trying the
     /// others in turn.
-    pub(crate) async fn call<T, F, A>(&self, call: F) -> Result<T, ClientError>
+    pub(crate) async fn call_with_retry<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
         F: FnMut(AuthChannel) -> A,
         A: Future<Output = Result<Response<T>, Status>>,
@@ -69,17 +71,17 @@ impl Client {
             let attempt_future = Box::pin(async {
                 // A repeated request may get a different response, so first probe a node that has not
                 // responded yet.
-                if !self.nodes(|nodes| nodes.is_responsive(index))
-                    && !responds(connection.clone(), probe_timeout).await
+                if !self.with_nodes(|nodes| nodes.is_responsive(index))
+                    && !responds_to_probe(connection.clone(), probe_timeout).await
                 {
                     return None;
                 }
-                self.nodes(|nodes| nodes.mark_responsive(index));
+                self.with_nodes(|nodes| nodes.mark_responsive(index));
                 let other = AuthChannel {
-                    channel: self.nodes(|nodes| nodes.channel_after(index)),
+                    channel: self.with_nodes(|nodes| nodes.channel_after(index)),
                     ..connection.clone()
                 };
-                let has_other = self.nodes(|nodes| nodes.addresses().len() > 1);
+                let has_other = self.with_nodes(|nodes| nodes.addresses().len() > 1);
                 tokio::select! {
                     result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
                     () = detect_hang(connection.clone(), other), if has_other => None,
@@ -90,7 +92,7 @@ impl Client {
                 result = attempt_future => result,
                 () = self.shared.first_response.wait_for_timeout(&connection, started) => None,
             };
-            self.shared.first_response.record(result.as_ref());
+            self.shared.first_response.record_outcome(result.as_ref());
             let (code, last_error) = match result {
                 Some(Ok(response)) => {
                     self.record_response(index, response.metadata());
@@ -110,17 +112,17 @@ impl Client {
                     } else {
                         // Only a transport error has a source; any other status came from the node.
                         if std::error::Error::source(&status).is_some() {
-                            self.nodes(|nodes| nodes.mark_unreachable(index));
+                            self.with_nodes(|nodes| nodes.mark_unreachable(index));
                         }
-                        self.nodes(|nodes| nodes.mark_failed(index));
+                        self.with_nodes(|nodes| nodes.mark_failed(index));
                     }
-                    let error = (code_of(&status), message(&status));
+                    let error = (error_code_of(&status), format_status_with_causes(&status));
                     unavailable_shard = error.0.shard().map(|_| error.clone());
                     error
                 }
                 None => {
-                    self.nodes(|nodes| nodes.mark_unreachable(index));
-                    self.nodes(|nodes| nodes.mark_failed(index));
+                    self.with_nodes(|nodes| nodes.mark_unreachable(index));
+                    self.with_nodes(|nodes| nodes.mark_failed(index));
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
                     // The deadline usually cuts the last attempt short, which must not hide the known cause.
@@ -131,7 +133,7 @@ impl Client {
             };
             if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
                 let last_error = Box::pin(self.diagnose_rejection()).await.unwrap_or(last_error);
-                let endpoints = self.nodes(|nodes| nodes.addresses().join(", "));
+                let endpoints = self.with_nodes(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(
                     ClientError::Unreachable { endpoints, seconds, last: last_error }.recorded_as(code)
@@ -147,19 +149,19 @@ impl Client {
         if !self.shared.follows_leader {
             return None;
         }
-        let address = self.nodes(|nodes| nodes.preferred_address())?;
+        let address = self.with_nodes(|nodes| nodes.preferred_address())?;
         match &self.shared.options.security {
             Some(security) => diagnose_tls(&address, security).await,
             None => detect_tls_required(&address).await,
         }
     }
 
-    pub(super) fn nodes<T>(&self, action: impl FnOnce(&mut Nodes) -> T) -> T {
+    pub(super) fn with_nodes<T>(&self, action: impl FnOnce(&mut NodePool) -> T) -> T {
         action(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(super) fn preferred_node(&self) -> (usize, AuthChannel) {
-        let (index, channel) = self.nodes(Nodes::choose);
+        let (index, channel) = self.with_nodes(NodePool::preferred_channel);
         (
             index,
             AuthChannel {
@@ -174,7 +176,7 @@ impl Client {
 
     pub(super) fn record_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
         let shards = metadata.get(ACCEPTS_MERGED_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
-        self.nodes(|nodes| nodes.record_response(index, shards));
+        self.with_nodes(|nodes| nodes.record_response(index, shards));
         self.apply_hints(metadata);
     }
 
@@ -191,7 +193,7 @@ impl Client {
     fn apply_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
-            self.nodes(|nodes| nodes.prefer(leader, self.shared.options.security.as_ref()));
+            self.with_nodes(|nodes| nodes.prefer_leader(leader, self.shared.options.security.as_ref()));
         }
         let retry_delay = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
         retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)

@@ -5,7 +5,7 @@
 
 mod bank;
 
-use fen_console::{Embedded, Logins, routes, serve};
+use fen_console::{EmbeddedHost, LoginStore, routes, serve};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 
@@ -15,7 +15,7 @@ async fn main() -> std::io::Result<()> {
     let listener = TcpListener::bind(("127.0.0.1", port)).await?;
     println!("http://{}/console/ until Ctrl-C", listener.local_addr()?);
     let files = tempfile::tempdir()?;
-    let host = Embedded::open_to_all(bank::small_bank()).with_files(files.path());
-    let pages = routes(Arc::new(host), Arc::new(Logins::default()));
+    let host = EmbeddedHost::without_login(bank::small_bank()).with_files_directory(files.path());
+    let pages = routes(Arc::new(host), Arc::new(LoginStore::default()));
     match serve(listener, pages).await {}
 }

@@ -1,7 +1,7 @@
 //! The form field that each common rejection refers to.
 
 /// Pairs of a status and the name of a form field.
-pub(super) const FIELDS: &[(&str, &str)] = &[
+pub(super) const FORM_FIELD_BY_STATUS: &[(&str, &str)] = &[
     ("exceeds_credits", "amount"),
     ("promised_date_out_of_range", "due_on"),
     ("promised_amount_out_of_range", "amount"),

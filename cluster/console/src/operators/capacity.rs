@@ -24,7 +24,7 @@ pub(super) struct DiskGrowth {
 
 impl DiskGrowth {
     /// Returns `None` if the node has not been running long enough.
-    pub(super) fn of(report: &NodeReport) -> Option<Self> {
+    pub(super) fn from_report(report: &NodeReport) -> Option<Self> {
         let (first, last) = (report.samples.first()?, report.samples.last()?);
         let elapsed_ms =
             last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
@@ -37,7 +37,7 @@ impl DiskGrowth {
         self.free_bytes.checked_div(self.bytes_per_day).filter(|days| *days < 366)
     }
 
-    fn full_on(self) -> Option<String> {
+    fn projected_full_date(self) -> Option<String> {
         self.days_left()?;
         let remaining_ms = per_day(self.free_bytes, self.bytes_per_day);
         format_timestamp(self.at_ms.saturating_add(remaining_ms)).get(..10).map(str::to_owned)
@@ -57,7 +57,7 @@ fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u
 }
 
 /// Renders one row per node.
-pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Markup {
+pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Markup {
     use TableColumn::{Number, Text};
     let columns = [
         Text(messages.node),
@@ -68,16 +68,16 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
     ];
     let row = |(node, report): &(u64, NodeReport)| {
         let cpu_hundredths = extrapolate_to_day(report, |sample| sample.processor_ms) / (DAY_MS / 100);
-        let growth = DiskGrowth::of(report);
+        let growth = DiskGrowth::from_report(report);
         let or_unknown = |text: Option<String>| html! { (text.as_deref().unwrap_or(messages.unknown)) };
         vec![
             html! { (node) },
             html! { (format!("{}.{:02}", cpu_hundredths / 100, cpu_hundredths % 100)) },
-            html! { (count(hour::maximum(&report.samples, |sample| sample.memory_bytes) >> 20)) " MiB" },
+            html! { (count(hour::max_over_samples(&report.samples, |sample| sample.memory_bytes) >> 20)) " MiB" },
             or_unknown(growth.map(|growth| format!("{} MiB", count(growth.bytes_per_day >> 20)))),
-            or_unknown(
-                growth.map(|growth| growth.full_on().unwrap_or_else(|| messages.over_a_year.to_owned())),
-            ),
+            or_unknown(growth.map(|growth| {
+                growth.projected_full_date().unwrap_or_else(|| messages.over_a_year.to_owned())
+            })),
         ]
     };
     let transfers: u64 =
@@ -85,7 +85,7 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
     html! {
         h2 { (messages.capacity) }
         p.quiet { (fill!(messages.capacity_help, transfers = count(transfers))) }
-        (layout::list(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
+        (layout::render_stacking_table(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
     }
 }
 
@@ -93,7 +93,7 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
 mod tests {
     use super::*;
 
-    fn report(minutes: u64, free: [u64; 2]) -> NodeReport {
+    fn sample_node_report(minutes: u64, free: [u64; 2]) -> NodeReport {
         let sample = |at_ms, disk_free_bytes| Sample {
             at_ms,
             lasts_ms: 10_000,
@@ -110,11 +110,22 @@ mod tests {
     #[test]
     fn daily_usage_is_extrapolated_from_the_last_hour() {
         // 240 GB free, filling at one gigabyte per hour: ten days.
-        let filling = report(60, [241_000_000_000, 240_000_000_000]);
-        let growth = DiskGrowth::of(&filling).unwrap();
-        assert_eq!((growth.days_left(), growth.full_on().as_deref()), (Some(10), Some("1970-01-11")));
+        let filling = sample_node_report(60, [241_000_000_000, 240_000_000_000]);
+        let growth = DiskGrowth::from_report(&filling).unwrap();
+        assert_eq!(
+            (growth.days_left(), growth.projected_full_date().as_deref()),
+            (Some(10), Some("1970-01-11"))
+        );
         assert_eq!(extrapolate_to_day(&filling, |sample| sample.transfers), 50 * 86_400);
-        assert_eq!(DiskGrowth::of(&report(1, [9, 1])), None, "one minute of samples is not enough");
-        assert_eq!(DiskGrowth::of(&report(60, [5, 9])).unwrap().full_on(), None, "disk space was freed");
+        assert_eq!(
+            DiskGrowth::from_report(&sample_node_report(1, [9, 1])),
+            None,
+            "one minute of samples is not enough"
+        );
+        assert_eq!(
+            DiskGrowth::from_report(&sample_node_report(60, [5, 9])).unwrap().projected_full_date(),
+            None,
+            "disk space was freed"
+        );
     }
 }

@@ -10,7 +10,7 @@ use fen_api::{Client, wire};
 
 const RETURN_PATH: &str = "/console/nodes";
 
-fn cluster(form: &PostedForm) -> Result<(&Client, &'static Operators), Error> {
+fn cluster_client_and_messages(form: &PostedForm) -> Result<(&Client, &'static Operators), Error> {
     let messages = &form.session.messages().operators;
     form.session
         .cluster
@@ -23,9 +23,9 @@ fn redirect_back(form: &PostedForm, flash: &str) -> Response {
     redirect_with_flash(&form.session, RETURN_PATH, flash)
 }
 
-pub(super) async fn drain(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
-    let node: u64 = form.number("node")?;
+pub(super) async fn drain_node(form: PostedForm) -> Result<Response, Error> {
+    let (client, messages) = cluster_client_and_messages(&form)?;
+    let node: u64 = form.parse_number("node")?;
     let cluster_report = form.session.host.cluster_report().await.unwrap_or_default();
     // A node's own report is the best source for the groups that it leads. A node that is down leads none.
     let node_status = cluster_report
@@ -39,49 +39,50 @@ pub(super) async fn drain(form: PostedForm) -> Result<Response, Error> {
     Ok(redirect_back(&form, &fill!(messages.drained, node, groups)))
 }
 
-pub(super) async fn transfer(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
-    let (group, to): (u32, u64) = (form.number("group")?, form.number("to")?);
+pub(super) async fn transfer_leadership(form: PostedForm) -> Result<Response, Error> {
+    let (client, messages) = cluster_client_and_messages(&form)?;
+    let (group, to): (u32, u64) = (form.parse_number("group")?, form.parse_number("to")?);
     client.transfer_leader(group, to).await?;
     Ok(redirect_back(&form, &fill!(messages.transferred, node = to, group = name(group))))
 }
 
 pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
-    let group: u32 = form.number("group")?;
-    let (from, to): (u64, u64) = (form.number("from")?, form.number("to")?);
+    let (client, messages) = cluster_client_and_messages(&form)?;
+    let group: u32 = form.parse_number("group")?;
+    let (from, to): (u64, u64) = (form.parse_number("from")?, form.parse_number("to")?);
     client.move_replica(group, from, to).await?;
     Ok(redirect_back(&form, &fill!(messages.moved, shard = group, node = from, to)))
 }
 
 pub(super) async fn add_shard(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
-    let (group, from): (u32, u32) = (form.number("group")?, form.number("from")?);
+    let (client, messages) = cluster_client_and_messages(&form)?;
+    let (group, from): (u32, u32) = (form.parse_number("group")?, form.parse_number("from")?);
     // The shard number comes from the form, so submitting it twice creates only one shard.
-    client.add_shard(group, form.numbers("nodes")?, from).await?;
+    client.add_shard(group, form.parse_numbers("nodes")?, from).await?;
     Ok(redirect_back(&form, &fill!(messages.shard_added, shard = group)))
 }
 
 pub(super) async fn add_node(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
-    let id: u64 = form.number("node")?;
-    let (peer_address, client_address) = (form.text("peer").to_owned(), form.text("client").to_owned());
+    let (client, messages) = cluster_client_and_messages(&form)?;
+    let id: u64 = form.parse_number("node")?;
+    let (peer_address, client_address) =
+        (form.field_text("peer").to_owned(), form.field_text("client").to_owned());
     client.add_node(wire::Node { id, peer_address, client_address }).await?;
     Ok(redirect_back(&form, &fill!(messages.node_added, node = id)))
 }
 
 pub(super) async fn remove_node(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
-    let node: u64 = form.number("node")?;
-    if form.text("sure") != "yes" {
+    let (client, messages) = cluster_client_and_messages(&form)?;
+    let node: u64 = form.parse_number("node")?;
+    if form.field_text("sure") != "yes" {
         return Err(Error::bad_request(MessageCatalog::current().operators.remove_node_help));
     }
     client.remove_node(node).await?;
     Ok(redirect_back(&form, &fill!(messages.node_removed, node)))
 }
 
-pub(super) async fn upgrade(form: PostedForm) -> Result<Response, Error> {
-    let (client, messages) = cluster(&form)?;
+pub(super) async fn upgrade_cluster(form: PostedForm) -> Result<Response, Error> {
+    let (client, messages) = cluster_client_and_messages(&form)?;
     client.upgrade(None).await?;
     Ok(redirect_with_flash(&form.session, "/console/", messages.upgraded))
 }

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, TableColumn, list};
+use crate::layout::{self, TableColumn, render_stacking_table};
 use crate::session::Session;
 use axum::extract::Query;
 use fen_access::audit::format_timestamp;
@@ -29,7 +29,8 @@ struct MergedEvent {
     observers: BTreeSet<u64>,
 }
 
-const KINDS: [EventKind; 4] = [EventKind::Leader, EventKind::Peer, EventKind::Refusal, EventKind::Order];
+const EVENT_KINDS: [EventKind; 4] =
+    [EventKind::Leader, EventKind::Peer, EventKind::Refusal, EventKind::Order];
 
 fn name(messages: &Operators, kind: EventKind) -> &'static str {
     match kind {
@@ -40,16 +41,19 @@ fn name(messages: &Operators, kind: EventKind) -> &'static str {
     }
 }
 
-pub(super) async fn page(session: Session, Query(filter): Query<EventFilter>) -> Result<Markup, Error> {
+pub(super) async fn events_page(
+    session: Session,
+    Query(filter): Query<EventFilter>,
+) -> Result<Markup, Error> {
     let messages = &session.messages().operators;
     // Rejection events identify users.
-    if !session.may(Permission::RunNodes) && !session.may(Permission::ReadAccess) {
+    if !session.has_permission(Permission::RunNodes) && !session.has_permission(Permission::ReadAccess) {
         return Err(Error::forbidden(messages.events_restricted));
     }
     let Some(cluster_report) = session.host.cluster_report().await else {
-        return Ok(layout::page(&session, messages.events, &html! { p { (messages.local_ledger) } }));
+        return Ok(layout::render_page(&session, messages.events, &html! { p { (messages.local_ledger) } }));
     };
-    let selected_kind = KINDS.into_iter().find(|kind| kind.name() == filter.kind);
+    let selected_kind = EVENT_KINDS.into_iter().find(|kind| kind.name() == filter.kind);
     let merged = latest_first(&cluster_report, selected_kind);
     let columns =
         [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
@@ -66,15 +70,15 @@ pub(super) async fn page(session: Session, Query(filter): Query<EventFilter>) ->
         p.quiet { (messages.events_since) }
         p {
             a href="/console/events" aria-current=[selected_kind.is_none().then_some("true")] { (messages.all) }
-            @for kind in KINDS {
+            @for kind in EVENT_KINDS {
                 " · "
                 a href=(format!("/console/events?kind={}", kind.name()))
                     aria-current=[(selected_kind == Some(kind)).then_some("true")] { (name(messages, kind)) }
             }
         }
-        div #events data-live { (list(&columns, &rows.collect::<Vec<_>>())) }
+        div #events data-live { (render_stacking_table(&columns, &rows.collect::<Vec<_>>())) }
     };
-    Ok(layout::page(&session, messages.events, &body))
+    Ok(layout::render_page(&session, messages.events, &body))
 }
 
 fn latest_first(cluster_report: &ClusterReport, selected_kind: Option<EventKind>) -> Vec<MergedEvent> {

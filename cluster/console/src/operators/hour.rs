@@ -1,11 +1,11 @@
 //! Per-minute charts of the last hour, built from the samples of all nodes.
 
-use crate::charts::{Chart, Series, line};
+use crate::charts::{Chart, Series, render_line_chart};
 use fen_api::report::{NodeReport, Sample};
 use fen_terms::shown::count;
 use maud::Markup;
 
-const MINUTES: u64 = 60;
+const CHART_SPAN_MINUTES: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
 
 /// Formats a metric's value.
@@ -13,12 +13,12 @@ type FormatFn = fn(u64) -> String;
 
 /// Returns the minutes to display, numbered since 1970: the hour up to the latest sample, starting no earlier
 /// than the first sample.
-fn minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
+fn displayed_minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
     let minute = |sample: &Sample| sample.at_ms / MINUTE_MS;
     let latest = reports.iter().filter_map(|(_, report)| report.samples.last()).map(minute).max();
     let first = reports.iter().filter_map(|(_, report)| report.samples.first()).map(minute).min();
     let (latest, first) = (latest.unwrap_or(0), first.unwrap_or(0));
-    (first.max(latest.saturating_sub(MINUTES - 1))..=latest).collect()
+    (first.max(latest.saturating_sub(CHART_SPAN_MINUTES - 1))..=latest).collect()
 }
 
 /// Formats a minute as `14:05`.
@@ -27,21 +27,21 @@ fn format_minute(minute: u64) -> String {
 }
 
 /// Aggregates a node's samples for one minute into a metric.
-fn metric(report: &NodeReport, minute: u64, extract: &impl Fn(&[Sample]) -> u64) -> u64 {
+fn metric_for_minute(report: &NodeReport, minute: u64, extract: &impl Fn(&[Sample]) -> u64) -> u64 {
     let first = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS < minute);
     let end = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS <= minute);
     extract(&report.samples[first..end])
 }
 
 /// Returns a rate per second, in tenths.
-pub(super) fn rate(samples: &[Sample], count: impl Fn(&Sample) -> u64) -> u64 {
+pub(super) fn rate_per_second_tenths(samples: &[Sample], count: impl Fn(&Sample) -> u64) -> u64 {
     let all: u64 = samples.iter().map(count).sum();
     let duration_ms: u64 = samples.iter().map(|sample| sample.lasts_ms).sum();
     all.saturating_mul(10_000) / duration_ms.max(1)
 }
 
 /// Formats a value given in tenths. A small bank has less than one payment per second.
-pub(super) fn tenths(value: u64) -> String {
+pub(super) fn format_tenths(value: u64) -> String {
     let integer_part = count(value / 10);
     if value < 100 && !value.is_multiple_of(10) {
         format!("{integer_part}.{}", value % 10)
@@ -51,11 +51,11 @@ pub(super) fn tenths(value: u64) -> String {
 }
 
 /// Returns the maximum over the samples.
-pub(super) fn maximum(samples: &[Sample], extract: impl Fn(&Sample) -> u64) -> u64 {
+pub(super) fn max_over_samples(samples: &[Sample], extract: impl Fn(&Sample) -> u64) -> u64 {
     samples.iter().map(extract).max().unwrap_or(0)
 }
 
-fn signed(value: u64) -> i128 {
+fn widen_to_i128(value: u64) -> i128 {
     i128::from(value)
 }
 
@@ -66,12 +66,14 @@ pub(super) fn combined_chart(
     extract: impl Fn(&[Sample]) -> u64,
     join: impl Fn(u64, u64) -> u64,
 ) -> Markup {
-    let minutes = minutes(reports);
+    let minutes = displayed_minutes(reports);
     let combined_value = |minute: &u64| {
-        signed(reports.iter().map(|(_, report)| metric(report, *minute, &extract)).fold(0, &join))
+        widen_to_i128(
+            reports.iter().map(|(_, report)| metric_for_minute(report, *minute, &extract)).fold(0, &join),
+        )
     };
     let series = [Series { name: String::new(), values: minutes.iter().map(combined_value).collect() }];
-    draw((title, format_value), &minutes, &series)
+    render_minute_chart((title, format_value), &minutes, &series)
 }
 
 /// Renders a chart with one line per node.
@@ -81,18 +83,31 @@ pub(super) fn per_node_chart(
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[Sample]) -> u64,
 ) -> Markup {
-    let minutes = minutes(reports);
+    let minutes = displayed_minutes(reports);
     let node_series = |(id, report): &(u64, NodeReport)| Series {
         name: format!("{node} {id}"),
-        values: minutes.iter().map(|minute| signed(metric(report, *minute, &extract))).collect(),
+        values: minutes
+            .iter()
+            .map(|minute| widen_to_i128(metric_for_minute(report, *minute, &extract)))
+            .collect(),
     };
-    draw((title, format_value), &minutes, &reports.iter().map(node_series).collect::<Vec<_>>())
+    render_minute_chart((title, format_value), &minutes, &reports.iter().map(node_series).collect::<Vec<_>>())
 }
 
-fn draw((title, format_value): (&str, FormatFn), minutes: &[u64], series: &[Series]) -> Markup {
+fn render_minute_chart(
+    (title, format_value): (&str, FormatFn),
+    minutes: &[u64],
+    series: &[Series],
+) -> Markup {
     let labels: Vec<String> = minutes.iter().copied().map(format_minute).collect();
     let format_value = |value: i128| format_value(u64::try_from(value).unwrap_or(0));
-    line(&Chart { title, labels: &labels, series, format_value: &format_value, has_table: false })
+    render_line_chart(&Chart {
+        title,
+        labels: &labels,
+        series,
+        format_value: &format_value,
+        has_table: false,
+    })
 }
 
 #[cfg(test)]
@@ -108,8 +123,11 @@ mod tests {
             ..Sample::default()
         };
         let report = NodeReport { samples: vec![sample(0), sample(60)], ..NodeReport::default() };
-        assert_eq!(rate(&report.samples, |sample| sample.transfers), 500);
-        assert_eq!([0, 3, 30, 98, 104, 12_345].map(tenths), ["0", "0.3", "3", "9.8", "10", "1,234"]);
-        assert_eq!((minutes(&[(1, report)]).len(), format_minute(14 * 60 + 5)), (60, "14:05".to_owned()));
+        assert_eq!(rate_per_second_tenths(&report.samples, |sample| sample.transfers), 500);
+        assert_eq!([0, 3, 30, 98, 104, 12_345].map(format_tenths), ["0", "0.3", "3", "9.8", "10", "1,234"]);
+        assert_eq!(
+            (displayed_minutes(&[(1, report)]).len(), format_minute(14 * 60 + 5)),
+            (60, "14:05".to_owned())
+        );
     }
 }

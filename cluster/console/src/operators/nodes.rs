@@ -3,7 +3,9 @@
 
 use super::{capacity, hour};
 use crate::i18n::Operators;
-use crate::layout::{self, Severity, TableColumn, choice, field, form, message};
+use crate::layout::{
+    self, Severity, TableColumn, render_message, render_post_form, render_required_field, render_select,
+};
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
@@ -13,31 +15,31 @@ use fen_api::wire;
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
-pub(super) async fn page(session: Session) -> Markup {
+pub(super) async fn nodes_page(session: Session) -> Markup {
     let messages = &session.messages().operators;
     let body = match session.host.cluster_report().await {
         None => html! { p { (messages.local_ledger) } },
         Some(cluster_report) => html! {
             div #nodes data-live {
                 @if !cluster_report.standing.plan.is_empty() {
-                    (message(Severity::Warning, &html! {
+                    (render_message(Severity::Warning, &html! {
                         (messages.in_progress) ":"
                         ul { @for step in &cluster_report.standing.plan { li { (step) } } }
                     }))
                 }
-                (nodes(messages, &cluster_report.standing))
+                (render_nodes_table(messages, &cluster_report.standing))
                 h2 { (messages.shards) }
-                (shards(messages, &cluster_report.standing))
-                (capacity::table(messages, &cluster_report.reports))
+                (render_shards_table(messages, &cluster_report.standing))
+                (capacity::render_capacity_table(messages, &cluster_report.reports))
             }
-            @if session.may(Permission::RunNodes) { (changes(&session, messages, &cluster_report.standing)) }
-            div #hour.charts data-live { (history(messages, &cluster_report)) }
+            @if session.has_permission(Permission::RunNodes) { (render_operator_actions(&session, messages, &cluster_report.standing)) }
+            div #hour.charts data-live { (render_last_hour_charts(messages, &cluster_report)) }
         },
     };
-    layout::page(&session, messages.nodes, &body)
+    layout::render_page(&session, messages.nodes, &body)
 }
 
-fn nodes(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
+fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
     use TableColumn::{Number, Text};
     let columns = [
         Text(messages.node),
@@ -75,10 +77,10 @@ fn nodes(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
             html! { span.day { (node.client_address) ", " } span.day { (node.peer_address) } },
         ]
     });
-    layout::list(&columns, &rows.collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
 }
 
-fn shards(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
+fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
     use TableColumn::{Number, Text};
     let columns = [
         Text(messages.shard),
@@ -106,31 +108,31 @@ fn shards(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
             html! { @if group.group > 0 { (group.slots) } },
         ]
     });
-    layout::list(&columns, &rows.collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
 }
 
 fn join_ids(nodes: &[u64]) -> String {
     nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
 }
 
-fn history(messages: &Operators, cluster_report: &ClusterReport) -> Markup {
+fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport) -> Markup {
     let (reports, node) = (&cluster_report.reports, messages.node);
     html! {
-        (hour::per_node_chart((messages.memory_hour, count), node, reports, |samples| hour::maximum(samples, |sample| sample.memory_bytes >> 20)))
-        (hour::per_node_chart((messages.entries_hour, hour::tenths), node, reports, |samples| hour::rate(samples, |sample| sample.entries)))
-        (hour::combined_chart((messages.lag_hour, count), reports, |samples| hour::maximum(samples, |sample| sample.lag_entries), u64::max))
+        (hour::per_node_chart((messages.memory_hour, count), node, reports, |samples| hour::max_over_samples(samples, |sample| sample.memory_bytes >> 20)))
+        (hour::per_node_chart((messages.entries_hour, hour::format_tenths), node, reports, |samples| hour::rate_per_second_tenths(samples, |sample| sample.entries)))
+        (hour::combined_chart((messages.lag_hour, count), reports, |samples| hour::max_over_samples(samples, |sample| sample.lag_entries), u64::max))
     }
 }
 
 /// The cluster's nodes, groups and shards, as form choices.
-struct Choices {
+struct ClusterFormChoices {
     nodes: Vec<(String, String)>,
     groups: Vec<(String, String)>,
     shards: Vec<(String, String)>,
 }
 
-impl Choices {
-    fn of(messages: &Operators, cluster_status: &ClusterStatus) -> Self {
+impl ClusterFormChoices {
+    fn from_status(messages: &Operators, cluster_status: &ClusterStatus) -> Self {
         let group = |group: &wire::GroupStatus| (group.group.to_string(), name(group.group));
         let node = |node: &wire::Node| (node.id.to_string(), format!("{} {}", messages.node, node.id));
         Self {
@@ -142,20 +144,31 @@ impl Choices {
 }
 
 /// Renders an operator action: its title, help text and form.
-fn change(session: &Session, title: &str, help: &str, action: &str, fields: &Markup) -> Markup {
+fn render_operator_action(
+    session: &Session,
+    title: &str,
+    help: &str,
+    action: &str,
+    fields: &Markup,
+) -> Markup {
     html! {
         details name="act" {
             summary { (title) }
             @if !help.is_empty() { p.quiet { (help) } }
-            (form(session, action, fields))
+            (render_post_form(session, action, fields))
         }
     }
 }
 
-fn changes(session: &Session, messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
-    let Choices { nodes, groups, shards } = Choices::of(messages, cluster_status);
+fn render_operator_actions(
+    session: &Session,
+    messages: &Operators,
+    cluster_status: &ClusterStatus,
+) -> Markup {
+    let ClusterFormChoices { nodes, groups, shards } =
+        ClusterFormChoices::from_status(messages, cluster_status);
     let next = cluster_status.reply.shards_last + 1;
-    let node = |label, name| choice(label, name, &nodes, "");
+    let node = |label, name| render_select(label, name, &nodes, "");
     let largest = ("0".to_owned(), messages.from_largest.to_owned());
     let sources: Vec<(String, String)> = [largest].into_iter().chain(shards.iter().cloned()).collect();
     let add_shard_fields = html! {
@@ -164,13 +177,13 @@ fn changes(session: &Session, messages: &Operators, cluster_status: &ClusterStat
             legend { (messages.on_nodes) }
             @for (id, name) in &nodes { label.line { input type="checkbox" name="nodes" value=(id); (name) } }
         }
-        (choice(messages.from_shard, "from", &sources, "0"))
+        (render_select(messages.from_shard, "from", &sources, "0"))
         button { (messages.add_shard) }
     };
     let add = html! {
-        (field(messages.node_id, "node", "number", ""))
-        (field(messages.peer_address, "peer", "text", ""))
-        (field(messages.client_address, "client", "text", ""))
+        (render_required_field(messages.node_id, "node", "number", ""))
+        (render_required_field(messages.peer_address, "peer", "text", ""))
+        (render_required_field(messages.client_address, "client", "text", ""))
         button { (messages.add_node) }
     };
     let remove = html! {
@@ -181,20 +194,20 @@ fn changes(session: &Session, messages: &Operators, cluster_status: &ClusterStat
     html! {
         h2 { (messages.change) }
         p.quiet { (messages.changes_help) }
-        (layout::content(&html! {
-        (change(session, messages.drain, messages.drain_help, "/console/nodes/drain",
+        (layout::render_action_row(&html! {
+        (render_operator_action(session, messages.drain, messages.drain_help, "/console/nodes/drain",
             &html! { (node(messages.node, "node")) button { (messages.drain) } }))
-        (change(session, messages.transfer, "", "/console/nodes/transfer", &html! {
-            (choice(messages.shard, "group", &groups, "1")) (node(messages.transfer_to, "to"))
+        (render_operator_action(session, messages.transfer, "", "/console/nodes/transfer", &html! {
+            (render_select(messages.shard, "group", &groups, "1")) (node(messages.transfer_to, "to"))
             button { (messages.transfer) }
         }))
-        (change(session, messages.move_replica, "", "/console/nodes/move", &html! {
-            (choice(messages.shard, "group", &shards, "")) (node(messages.from_node, "from")) (node(messages.transfer_to, "to"))
+        (render_operator_action(session, messages.move_replica, "", "/console/nodes/move", &html! {
+            (render_select(messages.shard, "group", &shards, "")) (node(messages.from_node, "from")) (node(messages.transfer_to, "to"))
             button { (messages.move_replica) }
         }))
-        (change(session, messages.add_shard, messages.add_shard_help, "/console/nodes/shard", &add_shard_fields))
-        (change(session, messages.add_node, messages.add_node_help, "/console/nodes/add", &add))
-        (change(session, messages.remove_node, messages.remove_node_help, "/console/nodes/remove", &remove))
+        (render_operator_action(session, messages.add_shard, messages.add_shard_help, "/console/nodes/shard", &add_shard_fields))
+        (render_operator_action(session, messages.add_node, messages.add_node_help, "/console/nodes/add", &add))
+        (render_operator_action(session, messages.remove_node, messages.remove_node_help, "/console/nodes/remove", &remove))
         }))
     }
 }

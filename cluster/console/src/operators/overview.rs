@@ -4,7 +4,7 @@ use super::capacity::DiskGrowth;
 use super::hour;
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, Severity, items, message};
+use crate::layout::{self, Severity, render_key_metrics, render_message};
 use crate::session::Session;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
@@ -16,12 +16,16 @@ use fen_terms::Day;
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
-pub(super) async fn page(session: Session) -> Result<Markup, Error> {
-    Ok(layout::page(&session, session.messages().operators.overview, &overview(&session).await?))
+pub(super) async fn overview_page(session: Session) -> Result<Markup, Error> {
+    Ok(layout::render_page(
+        &session,
+        session.messages().operators.overview,
+        &render_overview(&session).await?,
+    ))
 }
 
 /// Renders the overview without the page layout, for the start page.
-pub(crate) async fn overview(session: &Session) -> Result<Markup, Error> {
+pub(crate) async fn render_overview(session: &Session) -> Result<Markup, Error> {
     let messages = &session.messages().operators;
     match session.host.cluster_report().await {
         Some(cluster_report) => Ok(cluster_overview(session, messages, &cluster_report)),
@@ -33,22 +37,22 @@ fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &Cl
     let cluster_status = &cluster_report.standing;
     html! {
         div #now data-live {
-            (alerts(session, messages, cluster_status, disk_soon(cluster_report)))
-            (items(&current_metrics(messages, cluster_report)))
+            (render_alerts(session, messages, cluster_status, disk_soon(cluster_report)))
+            (render_key_metrics(&current_metrics(messages, cluster_report)))
         }
         div #hour.charts data-live {
-            (hour::combined_chart((messages.transfers_hour, hour::tenths), &cluster_report.reports, transfers, |left, right| left + right))
+            (hour::combined_chart((messages.transfers_hour, hour::format_tenths), &cluster_report.reports, transfers_per_second_tenths, |left, right| left + right))
             (hour::combined_chart((messages.p99_hour, count), &cluster_report.reports, |samples| latency_us(samples).div_ceil(1_000), u64::max))
         }
     }
 }
 
-fn transfers(samples: &[fen_api::report::Sample]) -> u64 {
-    hour::rate(samples, |sample| sample.transfers)
+fn transfers_per_second_tenths(samples: &[fen_api::report::Sample]) -> u64 {
+    hour::rate_per_second_tenths(samples, |sample| sample.transfers)
 }
 
 fn latency_us(samples: &[fen_api::report::Sample]) -> u64 {
-    hour::maximum(samples, |sample| sample.latency_p99_us)
+    hour::max_over_samples(samples, |sample| sample.latency_p99_us)
 }
 
 /// Returns the days until a disk is full, if that is soon.
@@ -59,11 +63,11 @@ fn disk_soon(cluster_report: &ClusterReport) -> Option<u64> {
 
 /// Returns the days until the first disk is full, if that is within a year.
 fn disk_days(cluster_report: &ClusterReport) -> Option<u64> {
-    cluster_report.reports.iter().filter_map(|(_, report)| DiskGrowth::of(report)?.days_left()).min()
+    cluster_report.reports.iter().filter_map(|(_, report)| DiskGrowth::from_report(report)?.days_left()).min()
 }
 
 /// Renders the current problems, most severe first, each with its remedy.
-fn alerts(
+fn render_alerts(
     session: &Session,
     messages: &Operators,
     cluster_status: &ClusterStatus,
@@ -72,25 +76,25 @@ fn alerts(
     let problems = cluster_status.problems();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
-            (message(Severity::Warning, &html! { (messages.not_bootstrapped) }))
+            (render_message(Severity::Warning, &html! { (messages.not_bootstrapped) }))
         } @else if problems.is_empty() && disk_soon.is_none() {
-            (message(Severity::Success, &html! { (messages.healthy) }))
+            (render_message(Severity::Success, &html! { (messages.healthy) }))
         } @else if problems.is_empty() {
-            (message(Severity::Warning, &html! { (messages.disk_is_filling) }))
+            (render_message(Severity::Warning, &html! { (messages.disk_is_filling) }))
         } @else {
             h2 { (messages.needs_attention) }
             @for problem in &problems {
-                (message(Severity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
+                (render_message(Severity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
             }
         }
         @if !cluster_status.plan.is_empty() {
-            (message(Severity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
+            (render_message(Severity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
         }
         @if let Some(versions) = cluster_status.versions() {
             div.message.careful {
                 p { (versions) }
-                @if session.may(Permission::RunNodes) {
-                    (layout::form(session, "/console/nodes/upgrade", &html! { button { (messages.upgrade) } }))
+                @if session.has_permission(Permission::RunNodes) {
+                    (layout::render_post_form(session, "/console/nodes/upgrade", &html! { button { (messages.upgrade) } }))
                 }
             }
         }
@@ -103,7 +107,7 @@ fn alerts(
 }
 
 /// Returns the latest sample of each node.
-fn latest(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::report::Sample> {
+fn latest_samples(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::report::Sample> {
     reports.iter().filter_map(|(_, report)| report.samples.last())
 }
 
@@ -112,9 +116,14 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
     let shards = cluster_status.groups.iter().filter(|group| group.group > 0);
     let committing = shards.clone().filter(|group| cluster_status.commits(group)).count();
     let healths = &cluster_status.healths;
-    let transfer_rate: u64 = latest(&cluster_report.reports).map(|sample| transfers(&[*sample])).sum();
-    let p99 = latest(&cluster_report.reports).map(|sample| sample.latency_p99_us).max().filter(|us| *us > 0);
-    let is_disk_known = cluster_report.reports.iter().any(|(_, report)| DiskGrowth::of(report).is_some());
+    let transfer_rate: u64 =
+        latest_samples(&cluster_report.reports).map(|sample| transfers_per_second_tenths(&[*sample])).sum();
+    let p99 = latest_samples(&cluster_report.reports)
+        .map(|sample| sample.latency_p99_us)
+        .max()
+        .filter(|us| *us > 0);
+    let is_disk_known =
+        cluster_report.reports.iter().any(|(_, report)| DiskGrowth::from_report(report).is_some());
     let certificate = healths.iter().filter_map(|health| health.certificate_days).min();
     let clock_offsets = || healths.iter().map(|health| health.clock_ahead_ms);
     let clock_skew_ms = clock_offsets().max().unwrap_or(0) - clock_offsets().min().unwrap_or(0);
@@ -126,8 +135,8 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
             messages.failures_tolerated,
             html! { @match spare { Some(spare) => (spare), None => span.bad-word { (messages.unavailable) } } },
         ),
-        (messages.transfers, html! { (hour::tenths(transfer_rate)) }),
-        (messages.p99, html! { @match p99 { Some(us) => { (milliseconds(us)) " ms" }, None => "–" } }),
+        (messages.transfers, html! { (hour::format_tenths(transfer_rate)) }),
+        (messages.p99, html! { @match p99 { Some(us) => { (format_us_as_ms(us)) " ms" }, None => "–" } }),
         (
             messages.disk,
             html! { @match disk_days(cluster_report) {
@@ -153,13 +162,13 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
 }
 
 /// Formats microseconds as milliseconds with one decimal place.
-fn milliseconds(us: u64) -> String {
+fn format_us_as_ms(us: u64) -> String {
     let tenths = us.div_ceil(100);
     format!("{}.{}", count(tenths / 10), tenths % 10)
 }
 
 async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Markup, Error> {
-    let query = session.query(|books| Ok((books.day_end_status()?, books.batches(None)?)));
+    let query = session.query_ledger(|books| Ok((books.day_end_status()?, books.batches(None)?)));
     let (day, files) = query.await?;
     let date = |date: Option<BusinessDate>| {
         date.and_then(|date| Day::from_number(date.get()))
@@ -171,5 +180,5 @@ async fn embedded_overview(session: &Session, messages: &Operators) -> Result<Ma
         (messages.closed_through, html! { (date(day.last_closed.map(|(day, _)| day))) }),
         (messages.files_open, html! { (files.iter().filter(is_open).count()) }),
     ];
-    Ok(html! { p.quiet { (messages.local_ledger) } (items(&metrics)) })
+    Ok(html! { p.quiet { (messages.local_ledger) } (render_key_metrics(&metrics)) })
 }

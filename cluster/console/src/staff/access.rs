@@ -4,7 +4,7 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Severity, TableColumn, list};
+use crate::layout::{self, Severity, TableColumn, render_stacking_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -26,7 +26,7 @@ async fn send_request(client: &Client, request: &AccessControlRequest) -> Result
 }
 
 /// Returns the cluster client. An embedded ledger has neither proposals nor an audit trail.
-fn cluster(session: &Session) -> Option<&Client> {
+fn cluster_client(session: &Session) -> Option<&Client> {
     session.cluster.as_ref()
 }
 
@@ -44,7 +44,7 @@ fn now_ms() -> u64 {
 pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &str) -> Option<Response> {
     let id = rejected.proposal().filter(|_| !reason.is_empty())?;
     // If this fails, the proposal still exists, and its page prompts for the reason.
-    send_request(cluster(session)?, &AccessControlRequest::Reason { id, reason: reason.to_owned() })
+    send_request(cluster_client(session)?, &AccessControlRequest::Reason { id, reason: reason.to_owned() })
         .await
         .ok()?;
     let messages = session.messages();
@@ -52,11 +52,15 @@ pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &
     Some(redirect_with_flash(session, &format!("/console/proposals#{id}"), &flash))
 }
 
-pub(super) async fn proposals(session: Session) -> PageResult {
+pub(super) async fn proposals_page(session: Session) -> PageResult {
     let messages = &session.messages().staff;
-    let Some(client) = cluster(&session) else {
-        return Ok(layout::page(&session, messages.proposals, &html! { p { (messages.no_approvals) } })
-            .into_response());
+    let Some(client) = cluster_client(&session) else {
+        return Ok(layout::render_page(
+            &session,
+            messages.proposals,
+            &html! { p { (messages.no_approvals) } },
+        )
+        .into_response());
     };
     let AccessReply::Proposals(mut all) = send_request(client, &AccessControlRequest::Proposals).await?
     else {
@@ -72,7 +76,7 @@ pub(super) async fn proposals(session: Session) -> PageResult {
         @for view in waiting { (pending_proposal(&session, view)) }
         @if !closed.is_empty() { h2 { (messages.decided) } (closed_proposals(messages, &closed, now)) }
     };
-    Ok(layout::page(&session, messages.proposals, &body).into_response())
+    Ok(layout::render_page(&session, messages.proposals, &body).into_response())
 }
 
 fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
@@ -81,22 +85,22 @@ fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
     let action = |verb: &str| format!("/console/proposals/{}/{verb}", proposal.id);
     // The hash ensures that exactly the displayed proposal is approved, whatever changes in the meantime.
     let approve_fields = html! {
-        input type="hidden" name="hash" value=(proposal.hash());
+        input type="hidden" name="hash" value=(proposal.approval_hash());
         button { (messages.approve) }
     };
     html! {
         section id=(proposal.id) {
-            h2 { (proposal.id) ": " (show::with_names(&proposal.text)) }
-            p { (fill!(messages.requested_at, principal, made_at = to_minute(&format_timestamp(proposal.made_at)), expires_at = to_minute(&format_timestamp(proposal.expires_at)))) }
+            h2 { (proposal.id) ": " (show::message_with_customer_names(&proposal.text)) }
+            p { (fill!(messages.requested_at, principal, made_at = truncate_to_minute(&format_timestamp(proposal.made_at)), expires_at = truncate_to_minute(&format_timestamp(proposal.expires_at)))) }
             @if !proposal.reason.is_empty() { p { (messages.reason) ": " (proposal.reason) } }
-            @if !view.effects.is_empty() { (effects(messages, &view.effects)) }
+            @if !view.effects.is_empty() { (render_proposal_effects(messages, &view.effects)) }
             @if principal == session.principal {
                 p.quiet { (messages.own_proposal) }
                 @if proposal.reason.is_empty() { (reason_form(session, proposal.id)) }
             }
-            @if view.may_release { (layout::form(session, &action("release"), &approve_fields)) }
+            @if view.may_release { (layout::render_post_form(session, &action("release"), &approve_fields)) }
             @if view.may_withdraw {
-                (layout::form(session, &action("withdraw"), &html! { button.plain { (messages.withdraw) } }))
+                (layout::render_post_form(session, &action("withdraw"), &html! { button.plain { (messages.withdraw) } }))
             }
         }
     }
@@ -106,14 +110,14 @@ fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
 pub(crate) fn reason_form(session: &Session, proposal: u64) -> Markup {
     let messages = &session.messages().staff;
     let fields = html! {
-        (layout::field(messages.reason, "reason", "text", ""))
+        (layout::render_required_field(messages.reason, "reason", "text", ""))
         button.plain { (messages.give_reason) }
     };
-    layout::form(session, &format!("/console/proposals/{proposal}/reason"), &fields)
+    layout::render_post_form(session, &format!("/console/proposals/{proposal}/reason"), &fields)
 }
 
 /// Renders the changes that the proposal would make to the current state.
-fn effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
+fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
     let columns = [
         TableColumn::Text(messages.what),
         TableColumn::Number(messages.before),
@@ -122,11 +126,11 @@ fn effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
     let row = |effect: &ProposalEffect| {
         vec![html! { (effect.what) }, html! { (effect.before) }, html! { (effect.after) }]
     };
-    list(&columns, &effects.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &effects.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Truncates a timestamp such as `2026-03-02T09:30:00.123Z` to the minute.
-fn to_minute(timestamp: &str) -> String {
+fn truncate_to_minute(timestamp: &str) -> String {
     timestamp.get(..16).unwrap_or(timestamp).replace('T', " ")
 }
 
@@ -140,25 +144,25 @@ fn closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> 
     ];
     let row = |view: &&ProposalView| {
         let proposal = &view.proposal;
-        let reason = proposal.rejection().filter(|reason| !reason.is_empty());
+        let reason = proposal.rejection_reason().filter(|reason| !reason.is_empty());
         vec![
             html! { span id=(proposal.id) { (proposal.id) } },
             html! { (proposal.text) },
             html! { (proposal.by) },
             html! { @if let Some(principal) = proposal.decided_by() { (principal.to_string()) } },
-            html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection(reason).1) } },
+            html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection_field_and_message(reason).1) } },
         ]
     };
-    list(&columns, &proposals.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &proposals.iter().map(row).collect::<Vec<_>>())
 }
 
-pub(super) async fn decide(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
+pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
     let (session, messages) = (&form.session, &form.session.messages().staff);
-    let client = cluster(session).ok_or_else(Error::no_page)?;
+    let client = cluster_client(session).ok_or_else(Error::no_page)?;
     let request = match verb.as_str() {
-        "release" => AccessControlRequest::Release { id, hash: form.text("hash").to_owned() },
+        "release" => AccessControlRequest::Release { id, hash: form.field_text("hash").to_owned() },
         "withdraw" => AccessControlRequest::Withdraw { id },
-        "reason" => AccessControlRequest::Reason { id, reason: form.text("reason").to_owned() },
+        "reason" => AccessControlRequest::Reason { id, reason: form.field_text("reason").to_owned() },
         _ => return Err(Error::no_page()),
     };
     let AccessReply::Done { text } = send_request(client, &request).await? else {
@@ -167,12 +171,11 @@ pub(super) async fn decide(Path((id, verb)): Path<(u64, String)>, form: PostedFo
     Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &text))
 }
 
-pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
+pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResult {
     let messages = &session.messages().staff;
-    let Some(client) = cluster(&session) else {
-        return Ok(
-            layout::page(&session, messages.audit, &html! { p { (messages.no_audit) } }).into_response()
-        );
+    let Some(client) = cluster_client(&session) else {
+        return Ok(layout::render_page(&session, messages.audit, &html! { p { (messages.no_audit) } })
+            .into_response());
     };
     let text = |name: &str| query_param(&params, name).to_owned();
     let who = match text("who") {
@@ -205,21 +208,21 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
     );
     let body = html! {
         form method="get" action="/console/audit" {
-            (layout::optional(messages.user, "who", "text", query_param(&params, "who")))
-            (layout::optional(messages.audit_subject, "about", "text", query_param(&params, "about")))
-            (layout::choice(messages.operation, "op", &operations, query_param(&params, "op")))
-            (layout::optional(messages.from_day, "from", "date", query_param(&params, "from")))
-            (layout::optional(messages.to_day, "to", "date", query_param(&params, "to")))
+            (layout::render_optional_field(messages.user, "who", "text", query_param(&params, "who")))
+            (layout::render_optional_field(messages.audit_subject, "about", "text", query_param(&params, "about")))
+            (layout::render_select(messages.operation, "op", &operations, query_param(&params, "op")))
+            (layout::render_optional_field(messages.from_day, "from", "date", query_param(&params, "from")))
+            (layout::render_optional_field(messages.to_day, "to", "date", query_param(&params, "to")))
             button.plain { (messages.show) }
         }
         p.quiet { (messages.audit_help) }
         @if !unresponsive.is_empty() {
-            (layout::message(Severity::Warning, &html! {
+            (layout::render_message(Severity::Warning, &html! {
                 (messages.audit_unresponsive)
                 ul { @for (node, reason) in &unresponsive { li { (session.messages().operators.node) " " (node) ": " (reason) } } }
             }))
         }
-        @if has_more { (layout::message(Severity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = LINES_MAX)) } })) }
+        @if has_more { (layout::render_message(Severity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = LINES_MAX)) } })) }
         h2 { (messages.audit_changes) }
         (audit_table(messages, &changes))
         details open[changes.is_empty()] {
@@ -227,7 +230,7 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
             (audit_table(messages, &reads))
         }
     };
-    Ok(layout::page(&session, messages.audit, &body).into_response())
+    Ok(layout::render_page(&session, messages.audit, &body).into_response())
 }
 
 fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
@@ -247,11 +250,11 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
             html! { (at) },
             html! { (entry.who) },
             html! { (show::display_term(&entry.op)) },
-            show::with_names(&entry.about),
+            show::message_with_customer_names(&entry.about),
             html! { (show::display_term(&entry.ended)) },
             html! { (entry.why) },
             html! { (entry.node) },
         ]
     };
-    list(&columns, &lines.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &lines.iter().map(row).collect::<Vec<_>>())
 }

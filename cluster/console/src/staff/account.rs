@@ -12,7 +12,7 @@ use super::standing;
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, items, list};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_stacking_table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -74,7 +74,7 @@ async fn load_reservations(session: &Session, position: &Position) -> Result<Vec
     if ids.is_empty() {
         return Ok(Vec::new());
     }
-    let lookup = session.query(move |connection| connection.transfers(ids));
+    let lookup = session.query_ledger(move |connection| connection.transfers(ids));
     let found = tokio::time::timeout(RESERVATIONS_TIMEOUT, lookup).await;
     found.unwrap_or_else(|_elapsed| Ok(vec![None; position.pendings.len()]))
 }
@@ -91,13 +91,13 @@ async fn load_view(session: &Session, page: StatementPage) -> Result<Option<Acco
         limit: PAGE_LINES,
     };
     let (account_state, statement_page, latest, agreed, today) = tokio::try_join!(
-        session.query(move |connection| connection.position(account)),
-        session.query(move |connection| connection.statement(request, page.after)),
+        session.query_ledger(move |connection| connection.account_position(account)),
+        session.query_ledger(move |connection| connection.statement(request, page.after)),
         session
-            .query(move |connection| connection
+            .query_ledger(move |connection| connection
                 .statement(StatementQuery { limit: CHART_ENTRIES, ..request }, None)),
-        session.query(move |connection| AccountAgreements::of(connection, account)),
-        session.query(move |connection| Ok(connection.day_end_status()?.business_date)),
+        session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
+        session.query_ledger(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
     let Some((position, (statement, next))) = account_state.zip(statement_page) else {
         return Ok(None);
@@ -109,7 +109,7 @@ async fn load_view(session: &Session, page: StatementPage) -> Result<Option<Acco
 
 /// Looks up who opened an account and who requested its entries, newest first, for as long as the lookups are
 /// fast. If one caller made very many payments, each lookup has to read far back in history.
-fn callers(
+fn look_up_opener_and_requesters(
     connection: &dyn Connection,
     account: AccountId,
     entries: &[TransferId],
@@ -126,7 +126,7 @@ fn callers(
     Ok((opened_by, requesters))
 }
 
-fn period(query: &PageQuery) -> Result<Period, Error> {
+fn parse_period(query: &PageQuery) -> Result<Period, Error> {
     let bound = |name: &str, default: Day| match query_param(query, name) {
         "" => Ok(BusinessDate::new(default.number())),
         text => Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| {
@@ -139,7 +139,7 @@ fn period(query: &PageQuery) -> Result<Period, Error> {
     Ok(Period::Booked { first: bound("from", Day::MIN)?, last: bound("to", Day::MAX)? })
 }
 
-pub(super) async fn page(
+pub(super) async fn account_page(
     session: Session,
     Path(account_param): Path<String>,
     query: PageQuery,
@@ -147,29 +147,31 @@ pub(super) async fn page(
     let (strings, started) = (&session.messages().staff, Instant::now());
     let account = AccountId::new(path_id(&account_param)?);
     let after = Some(query_param(&query, "after").to_owned()).filter(|after| !after.is_empty());
-    let page = StatementPage { account, period: period(&query)?, after };
+    let page = StatementPage { account, period: parse_period(&query)?, after };
     let found = load_view(&session, page).await?;
     let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
     let name = format!("requesters of account {account_param}: {:?} {}", lines.first(), lines.len());
     let (cash, lookup) = tokio::join!(
-        cash::choices(&session, view.position.account.ledger.get()),
-        session.slow_lookup((name, started), move |connection| callers(connection, account, &lines))
+        cash::internal_account_choices(&session, view.position.account.ledger.get()),
+        session.slow_lookup((name, started), move |connection| look_up_opener_and_requesters(
+            connection, account, &lines
+        ))
     );
     let lookup = lookup.ok();
     let callers =
         lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(callers, _)| &**callers);
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let (entries, instructions) = tokio::join!(
-        statement(&session, &view.statement, (&cash, callers)),
+        render_statement(&session, &view.statement, (&cash, callers)),
         standing::active_instructions(&session, account)
     );
     let entries = entries?;
     let holder = customer::customer_number(account.get());
     if holder != u64::MAX {
-        session.recent_customers.record(&session.principal, holder);
+        session.recent_customers.record_view(&session.principal, holder);
     }
-    let products = deposit_products::cached(&session).await;
+    let products = deposit_products::cached_deposit_products(&session).await;
     let context = AccountContext {
         account: &account_param,
         ledger: view.position.account.ledger.get(),
@@ -178,36 +180,36 @@ pub(super) async fn page(
         products: &products,
     };
     let body = html! {
-        (head(strings, &view.position, &view.agreed))
+        (render_account_summary(strings, &view.position, &view.agreed))
         @if callers.is_some() || refresh.is_some() {
             p.quiet #opener data-live=[refresh] {
                 (strings.opened_by) " "
                 @match callers { Some((opened_by, _)) => (show::requester_name(opened_by.as_deref())), None => "…" }
             }
         }
-        @if session.cluster.is_some() && session.may(Permission::ReadAccess) {
-            p { (show::link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
+        @if session.cluster.is_some() && session.has_permission(Permission::ReadAccess) {
+            p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
         }
-        (layout::content(&html! {
-            @if session.may(Permission::Pay) { (pay_forms(&session, &view.position, &cash)) }
-            (agreements::forms(&session, &context))
+        (layout::render_action_row(&html! {
+            @if session.has_permission(Permission::Pay) { (pay_forms(&session, &view.position, &cash)) }
+            (agreements::render_agreement_forms(&session, &context))
         }))
         (balance_chart(strings, &view))
-        (reservations(&session, &view))
+        (render_reservations(&session, &view))
         (standing::instructions_table(&session, &instructions))
         (agreements::render(&session, &context))
         h2 { (strings.statement) }
         (period_form(strings, &account_param, &query))
-        @for error in &view.statement.faults { (layout::message(Severity::Error, &html! { p { (error) } })) }
+        @for error in &view.statement.faults { (layout::render_message(Severity::Error, &html! { p { (error) } })) }
         div #entries data-live=[refresh] { (entries) }
-        (documents::links(&statement_files(&session, &account_param, &query)))
+        (documents::render_document_links(&statement_files(&session, &account_param, &query)))
         @if let Some(next) = &view.next { p { (next_page(&session, &account_param, &query, next)) } }
     };
-    Ok(layout::page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body)
+    Ok(layout::render_page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body)
         .into_response())
 }
 
-fn head(strings: &Staff, position: &Position, agreed: &AccountAgreements) -> Markup {
+fn render_account_summary(strings: &Staff, position: &Position, agreed: &AccountAgreements) -> Markup {
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |minor: u128| html! { (unsigned_money(ledger, minor)) };
@@ -227,11 +229,11 @@ fn head(strings: &Staff, position: &Position, agreed: &AccountAgreements) -> Mar
         p {
             @if customer == u64::MAX { (strings.internal_account) }
             @else {
-                (strings.customer) " " (show::customer(customer))
+                (strings.customer) " " (show::customer_link(customer))
             }
             @if has(AccountFlags::CLOSED) { ", " b { (strings.closed) } }
         }
-        (items(&metrics))
+        (render_key_metrics(&metrics))
     }
 }
 
@@ -247,12 +249,13 @@ fn balance_chart(strings: &Staff, view: &AccountView) -> Markup {
     let account = &view.position.account;
     let (ledger, is_asset) =
         (account.ledger.get(), account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS));
-    let (labels, values) = by_day(&view.latest, view.today, |balances| signed_balance(is_asset, balances));
+    let (labels, values) =
+        daily_closing_balances(&view.latest, view.today, |balances| signed_balance(is_asset, balances));
     if labels.len() < 2 {
         return html! {};
     }
     let series = [Series { name: strings.balance.to_owned(), values }];
-    charts::line(&Chart {
+    charts::render_line_chart(&Chart {
         title: strings.balance_over_time,
         labels: &labels,
         series: &series,
@@ -262,7 +265,7 @@ fn balance_chart(strings: &Staff, view: &AccountView) -> Markup {
 }
 
 /// Returns each day with the account's closing balance. `lines` are newest first.
-fn by_day(
+fn daily_closing_balances(
     lines: &[StatementLine],
     today: Option<BusinessDate>,
     value: impl Fn(&Balances) -> i128,
@@ -276,7 +279,7 @@ fn by_day(
             index += 1;
         }
         let Some(line) = lines.get(index) else { break };
-        labels.push(show::date(day));
+        labels.push(show::format_business_date(day));
         values.push(value(&line.balances));
         day = BusinessDate::new(day.get() - 1);
     }
@@ -297,15 +300,15 @@ fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) 
         @for direction in ["in", "out"] {
             @if !cash.is_empty() && !is_internal {
                 details name="act" {
-                    summary { (cash::title(session, direction)) }
-                    (cash::form(session, (&account, ledger, direction), cash, FormInput::default()))
+                    summary { (cash::cash_form_title(session, direction)) }
+                    (cash::render_cash_form(session, (&account, ledger, direction), cash, FormInput::default()))
                 }
             }
         }
         @if standing::may_create(session) {
             details name="act" {
                 summary { (session.messages().people.standing_new) }
-                (standing::form(session, &account, ledger, FormInput::default()))
+                (standing::render_standing_order_form(session, &account, ledger, FormInput::default()))
             }
         }
         details name="act" {
@@ -315,7 +318,7 @@ fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) 
     }
 }
 
-fn reservations(session: &Session, view: &AccountView) -> Markup {
+fn render_reservations(session: &Session, view: &AccountView) -> Markup {
     let strings = &session.messages().staff;
     let pendings = &view.position.pendings;
     if pendings.is_empty() {
@@ -330,15 +333,16 @@ fn reservations(session: &Session, view: &AccountView) -> Markup {
         TableColumn::Text(strings.action),
     ];
     let rows = pendings.iter().zip(&view.reservations).map(|(pending, transfer)| {
-        let side =
-            |of: fn(&Transfer) -> AccountId| transfer.as_ref().map(|transfer| show::account(of(transfer)));
+        let side = |of: fn(&Transfer) -> AccountId| {
+            transfer.as_ref().map(|transfer| show::account_with_holder(of(transfer)))
+        };
         let until = if pending.expires_at.is_zero() {
             String::new()
         } else {
             format_timestamp(pending.expires_at.get())
         };
         vec![
-            html! { @if let Some(transfer) = transfer { (show::transfer(transfer)) } },
+            html! { @if let Some(transfer) = transfer { (show::transfer_link(transfer)) } },
             side(|transfer| transfer.debit_account_id).unwrap_or_default(),
             side(|transfer| transfer.credit_account_id).unwrap_or_default(),
             html! { (unsigned_money(view.position.account.ledger.get(), pending.amount.get())) },
@@ -346,14 +350,14 @@ fn reservations(session: &Session, view: &AccountView) -> Markup {
             super::payment_forms::reservation_forms(session, &format_id(pending.id.get())),
         ]
     });
-    html! { h2 { (strings.reservations) } (list(&columns, &rows.collect::<Vec<_>>())) }
+    html! { h2 { (strings.reservations) } (render_stacking_table(&columns, &rows.collect::<Vec<_>>())) }
 }
 
 fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
     html! {
         form method="get" action=(format!("/console/accounts/{account}")) {
-            (FormInput::default().optional(strings.from_day, "from", FieldKind::Date, query_param(query, "from")))
-            (FormInput::default().optional(strings.to_day, "to", FieldKind::Date, query_param(query, "to")))
+            (FormInput::default().render_optional_field(strings.from_day, "from", FieldKind::Date, query_param(query, "from")))
+            (FormInput::default().render_optional_field(strings.to_day, "to", FieldKind::Date, query_param(query, "to")))
             button.plain { (strings.show) }
         }
     }
@@ -371,10 +375,10 @@ fn statement_files(session: &Session, account: &str, query: &PageQuery) -> [(Str
 fn next_page(session: &Session, account: &str, query: &PageQuery, next: &str) -> Markup {
     let (from, to) = (query_param(query, "from"), query_param(query, "to"));
     let to = format!("/console/accounts/{account}?from={from}&to={to}&after={next}");
-    show::link(&to, session.messages().frame.next)
+    show::render_link(&to, session.messages().frame.next)
 }
 
-async fn statement(
+async fn render_statement(
     session: &Session,
     statement: &Statement,
     (cash, callers): (&[(String, String)], Option<&OpenerAndRequesters>),
@@ -383,7 +387,7 @@ async fn statement(
     let account = statement.account;
     let ledger = account.ledger.get();
     let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
-    let reasons = super::files::reasons(session, &statement.lines, account.id).await?;
+    let reasons = super::files::counterparties_and_purposes(session, &statement.lines, account.id).await?;
     let columns = [
         TableColumn::Text(strings.booked),
         TableColumn::Text(strings.what),
@@ -406,14 +410,14 @@ async fn statement(
         let counterparty = if is_debit { transfer.credit_account_id } else { transfer.debit_account_id };
         vec![
             html! {
-                (show::day(show::date(line.booked_on)))
+                (show::render_date_cell(show::format_business_date(line.booked_on)))
                 @if line.value_on != line.booked_on {
-                    br; span.quiet { (strings.value) " " (show::day(show::date(line.value_on))) }
+                    br; span.quiet { (strings.value) " " (show::render_date_cell(show::format_business_date(line.value_on))) }
                 }
             },
             html! { (show::describe_transfer(transfer)) @if let Some(reason) = reason { br; span.quiet { (reason) } } },
-            show::transfer(transfer),
-            cash::party(session, counterparty, cash),
+            show::transfer_link(transfer),
+            cash::render_counterparty(session, counterparty, cash),
             html! { (debit) },
             html! { (credit) },
             html! { (money(ledger, signed_balance(is_asset, &line.balances))) },
@@ -422,7 +426,7 @@ async fn statement(
     });
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));
     Ok(html! {
-        (list(&columns, &rows.collect::<Vec<_>>()))
+        (render_stacking_table(&columns, &rows.collect::<Vec<_>>()))
         @if let Some(opening) = opening { p.quiet { (strings.opening) ": " (opening) } }
     })
 }
@@ -432,7 +436,7 @@ mod tests {
     use super::*;
     use fen_book::{Amount, RecordNumber};
 
-    fn line(day: i32, credits: u128) -> StatementLine {
+    fn sample_statement_line(day: i32, credits: u128) -> StatementLine {
         StatementLine {
             number: RecordNumber::default(),
             transfer: Transfer::default(),
@@ -444,11 +448,19 @@ mod tests {
 
     #[test]
     fn day_without_entries_carries_the_previous_balance() {
-        let lines = [line(20_003, 70), line(20_003, 60), line(20_001, 50)];
-        let (labels, values) =
-            by_day(&lines, Some(BusinessDate::new(20_004)), |balances| signed_balance(false, balances));
+        let lines = [
+            sample_statement_line(20_003, 70),
+            sample_statement_line(20_003, 60),
+            sample_statement_line(20_001, 50),
+        ];
+        let (labels, values) = daily_closing_balances(&lines, Some(BusinessDate::new(20_004)), |balances| {
+            signed_balance(false, balances)
+        });
         assert_eq!(values, [50, 50, 70, 70]);
         assert_eq!(labels.len(), 4);
-        assert_eq!(by_day(&[], None, |balances| signed_balance(false, balances)).1, Vec::<i128>::new());
+        assert_eq!(
+            daily_closing_balances(&[], None, |balances| signed_balance(false, balances)).1,
+            Vec::<i128>::new()
+        );
     }
 }

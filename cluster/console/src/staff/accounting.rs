@@ -10,27 +10,27 @@ use crate::bank_settings::BankSettings;
 use crate::i18n::MessageCatalog;
 use crate::layout::{self, Severity};
 use crate::route::{get, post};
-use crate::session::Site;
+use crate::session::ConsoleState;
 use axum::Router;
 use fen_accounting::{AccountingError, Chart};
 use fen_connection::ConnectionError;
 use maud::{Markup, html};
 use std::sync::Arc;
 
-pub(super) fn routes() -> Router<Site> {
+pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
         .route("/console/balance-sheet", get(statements::balance_sheet))
         .route("/console/income-statement", get(statements::income_statement))
-        .route("/console/journal", get(statements::journal))
-        .route("/console/vouchers", get(vouchers::page).merge(post(vouchers::post)))
-        .route("/console/vouchers/{voucher}/reverse", post(vouchers::reverse))
+        .route("/console/journal", get(statements::journal_page))
+        .route("/console/vouchers", get(vouchers::vouchers_page).merge(post(vouchers::post_voucher)))
+        .route("/console/vouchers/{voucher}/reverse", post(vouchers::reverse_voucher))
 }
 
 /// Returns the chart of accounts, or a notice that explains how to provide one.
-fn chart() -> Result<Arc<Chart>, Markup> {
+fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Markup> {
     BankSettings::current().chart.clone().ok_or_else(|| {
         let notice = html! { p { (MessageCatalog::current().reports.no_chart) } };
-        html! { (layout::message(Severity::Warning, &notice)) (show::settings_errors()) }
+        html! { (layout::render_message(Severity::Warning, &notice)) (show::settings_errors()) }
     })
 }
 
@@ -49,5 +49,5 @@ fn report_error(error: &AccountingError) -> Markup {
         AccountingError::Rejected { message, .. } => message.render(language, str::to_owned),
         AccountingError::Books(_) | AccountingError::Corrupt(_) => error.to_string(),
     };
-    layout::message(Severity::Error, &html! { p role="alert" { (text) } })
+    layout::render_message(Severity::Error, &html! { p role="alert" { (text) } })
 }

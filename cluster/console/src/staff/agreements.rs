@@ -3,12 +3,12 @@
 use super::deposit_products;
 use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    render_rejected_form_page, run_action,
 };
 use super::show::{self, path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, TableColumn, items, table};
+use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -35,9 +35,9 @@ pub(super) struct AccountAgreements {
 }
 
 impl AccountAgreements {
-    pub(super) fn of(connection: &dyn Connection, account: AccountId) -> Result<Self, ConnectionError> {
+    pub(super) fn load(connection: &dyn Connection, account: AccountId) -> Result<Self, ConnectionError> {
         let (deposit, purpose) = (
-            agreement::deposit(connection, account)?,
+            agreement::latest_deposit(connection, account)?,
             agreement::spending_restrictions(connection, account)?,
         );
         Ok(Self { deposit, purpose })
@@ -114,7 +114,8 @@ impl AgreementForm {
     }
 
     fn is_offered(self, session: &Session, agreed: &AccountAgreements) -> bool {
-        let (may_open, may_lend) = (session.may(Permission::OpenAccounts), session.may(Permission::Lend));
+        let (may_open, may_lend) =
+            (session.has_permission(Permission::OpenAccounts), session.has_permission(Permission::Lend));
         match self {
             Self::OpenDeposit => may_open && !agreed.is_earning(),
             Self::CloseDeposit => may_open && agreed.is_earning(),
@@ -127,18 +128,18 @@ impl AgreementForm {
 }
 
 /// Renders the forms that are available for an account.
-pub(super) fn forms(session: &Session, context: &AccountContext<'_>) -> Markup {
+pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext<'_>) -> Markup {
     let strings = &session.messages().staff;
     html! {
         @for kind in AgreementForm::ALL {
             @if kind.is_offered(session, context.agreed) {
-                details name="act" { summary { (kind.title(strings)) } (form(session, context, kind, FormInput::default())) }
+                details name="act" { summary { (kind.title(strings)) } (render_agreement_form(session, context, kind, FormInput::default())) }
             }
         }
     }
 }
 
-fn form(
+fn render_agreement_form(
     session: &Session,
     context: &AccountContext<'_>,
     kind: AgreementForm,
@@ -150,37 +151,38 @@ fn form(
         AgreementForm::OpenDeposit => html! {
             p.quiet { (strings.open_deposit_help) }
             (product_field(strings, context, input))
-            (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+            (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
             label.line { input type="checkbox" name="renews" value="yes"; span { (strings.renews) } }
         },
         AgreementForm::CloseDeposit => html! { p.quiet { (strings.close_deposit_help) } },
         AgreementForm::Limit => html! {
             p.quiet { (strings.change_limit_help) }
-            (input.field(strings.limit, "limit", amount, &format_input(context.ledger, context.limit)))
+            (input.render_required_field(strings.limit, "limit", amount, &format_input(context.ledger, context.limit)))
         },
         AgreementForm::Rule => rule_fields(strings, context, input),
         AgreementForm::EndRule => html! { p.quiet { (strings.end_rule_help) } },
         AgreementForm::Hold => html! {
             p.quiet { (strings.hold_help) }
-            (input.optional(strings.amount_or_all, "amount", amount, ""))
-            (input.optional(strings.reference, "reference", FieldKind::Id, ""))
+            (input.render_optional_field(strings.amount_or_all, "amount", amount, ""))
+            (input.render_optional_field(strings.reference, "reference", FieldKind::Id, ""))
         },
         AgreementForm::ReleaseHold => html! {},
     };
     let body = html! { (fields) button { (kind.title(strings)) } };
-    layout::form(session, &action(context.account, kind), &body)
+    layout::render_post_form(session, &form_action_url(context.account, kind), &body)
 }
 
 /// Renders a list of products with their rates, or an id field if no list is available.
 fn product_field(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
-    let choices = deposit_products::choices(context.products, Some(context.ledger), strings.choose);
+    let choices =
+        deposit_products::deposit_product_choices(context.products, Some(context.ledger), strings.choose);
     if choices.is_empty() {
-        return input.field(strings.product, "product_id", FieldKind::Id, "");
+        return input.render_required_field(strings.product, "product_id", FieldKind::Id, "");
     }
-    input.choice(strings.product, "product_id", &choices, "")
+    input.render_select(strings.product, "product_id", &choices, "")
 }
 
-fn action(account: &str, kind: AgreementForm) -> String {
+fn form_action_url(account: &str, kind: AgreementForm) -> String {
     format!("/console/accounts/{account}/{}", kind.name())
 }
 
@@ -195,20 +197,20 @@ fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'
     let amount = FieldKind::Amount(context.ledger);
     html! {
         p.quiet { (strings.rule_help) }
-        (input.optional(strings.payees, "payees", FieldKind::Text, &text(|rule| Some(rule.payees.join(", ")))))
-        (input.optional(strings.payee_codes, "payee_codes", FieldKind::Text, &text(|rule| Some(codes(rule)))))
-        (input.optional(strings.payment_max, "payment_max", amount, &sum(|rule| rule.payment_max)))
-        (input.optional(strings.day_max, "day_max", amount, &sum(|rule| rule.day_max)))
-        (input.optional(strings.total_max, "total_max", amount, &sum(|rule| rule.total_max)))
-        (input.optional(strings.payments_max, "payments_max", FieldKind::Count,
+        (input.render_optional_field(strings.payees, "payees", FieldKind::Text, &text(|rule| Some(rule.payees.join(", ")))))
+        (input.render_optional_field(strings.payee_codes, "payee_codes", FieldKind::Text, &text(|rule| Some(format_payee_codes(rule)))))
+        (input.render_optional_field(strings.payment_max, "payment_max", amount, &sum(|rule| rule.payment_max)))
+        (input.render_optional_field(strings.day_max, "day_max", amount, &sum(|rule| rule.day_max)))
+        (input.render_optional_field(strings.total_max, "total_max", amount, &sum(|rule| rule.total_max)))
+        (input.render_optional_field(strings.payments_max, "payments_max", FieldKind::Count,
             &text(|rule| rule.payments_max.map(|maximum| maximum.to_string()))))
-        (input.optional(strings.first_day, "from", FieldKind::Date, &text(|rule| rule.from.clone())))
-        (input.optional(strings.last_day, "until", FieldKind::Date, &text(|rule| rule.until.clone())))
-        (input.optional(strings.remainder_account, "rest_to", FieldKind::Id, &text(|rule| rule.rest_to.clone())))
+        (input.render_optional_field(strings.first_day, "from", FieldKind::Date, &text(|rule| rule.from.clone())))
+        (input.render_optional_field(strings.last_day, "until", FieldKind::Date, &text(|rule| rule.until.clone())))
+        (input.render_optional_field(strings.remainder_account, "rest_to", FieldKind::Id, &text(|rule| rule.rest_to.clone())))
     }
 }
 
-fn codes(rule: &RuleResponse) -> String {
+fn format_payee_codes(rule: &RuleResponse) -> String {
     rule.payee_codes.iter().map(u16::to_string).collect::<Vec<_>>().join(", ")
 }
 
@@ -245,7 +247,7 @@ fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Ma
             (fill!(strings.from_on, opened_on = deposit.opened_on))
             @if deposit.renews { ", " (strings.renews) }
         }
-        (items(&metrics))
+        (render_key_metrics(&metrics))
     }
 }
 
@@ -263,17 +265,18 @@ fn render_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Markup {
         rule.payments_max.map(|maximum| (strings.payments_max, html! { (maximum) })),
         rule.until.as_ref().map(|day| (strings.last_day, html! { (day) })),
     ];
-    let payee = |payee: &String| show::account(AccountId::new(parse_id(payee).unwrap_or_default()));
+    let payee =
+        |payee: &String| show::account_with_holder(AccountId::new(parse_id(payee).unwrap_or_default()));
     html! {
         h2 { (strings.spending_rule) }
-        (items(&sums.into_iter().flatten().collect::<Vec<_>>()))
+        (render_key_metrics(&sums.into_iter().flatten().collect::<Vec<_>>()))
         @if !rule.payees.is_empty() || !rule.payee_codes.is_empty() {
             p {
                 (strings.may_pay) " "
                 @for (index, account) in rule.payees.iter().enumerate() { @if index > 0 { ", " } (payee(account)) }
                 @if !rule.payee_codes.is_empty() {
                     @if !rule.payees.is_empty() { "; " }
-                    (strings.payee_codes) " " (codes(rule))
+                    (strings.payee_codes) " " (format_payee_codes(rule))
                 }
             }
         }
@@ -298,10 +301,10 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
         vec![
             html! { (hold.reference) },
             html! { (amount.unwrap_or_else(|| strings.everything.to_owned())) },
-            html! { @if session.may(Permission::Lend) { (layout::form(session, &action(context.account, AgreementForm::ReleaseHold), &release)) } },
+            html! { @if session.has_permission(Permission::Lend) { (layout::render_post_form(session, &form_action_url(context.account, AgreementForm::ReleaseHold), &release)) } },
         ]
     };
-    html! { h2 { (strings.holds) } (table(&columns, &holds.iter().map(row).collect::<Vec<_>>())) }
+    html! { h2 { (strings.holds) } (render_scrolling_table(&columns, &holds.iter().map(row).collect::<Vec<_>>())) }
 }
 
 /// A submitted agreement form.
@@ -313,7 +316,7 @@ struct AgreementRequest {
     fields: BTreeMap<&'static str, String>,
 }
 
-const FIELDS: [&str; 15] = [
+const FORM_FIELD_NAMES: [&str; 15] = [
     "product_id",
     "on",
     "renews",
@@ -332,60 +335,62 @@ const FIELDS: [&str; 15] = [
 ];
 
 impl AgreementRequest {
-    fn text(&self, field: &str) -> &str {
+    fn field_text(&self, field: &str) -> &str {
         self.fields.get(field).map_or("", String::as_str)
     }
 
     /// Parses an id field. Returns `None` if it is empty.
     fn id(&self, field: &str) -> Result<Option<u128>, FormError> {
-        let error = |_| FormError::of(field, MessageCatalog::current().staff.invalid_id);
-        let text = self.text(field);
+        let error = |_| FormError::for_field(field, MessageCatalog::current().staff.invalid_id);
+        let text = self.field_text(field);
         if text.is_empty() { Ok(None) } else { show::read(text).map(Some).map_err(error) }
     }
 
-    fn amount(&self, field: &str, ledger: u32) -> Result<Option<Amount>, FormError> {
-        let text = self.text(field);
-        let amount = (!text.is_empty()).then(|| forms::amount(text, field, ledger)).transpose()?;
+    fn parse_optional_amount(&self, field: &str, ledger: u32) -> Result<Option<Amount>, FormError> {
+        let text = self.field_text(field);
+        let amount =
+            (!text.is_empty()).then(|| forms::parse_positive_amount(text, field, ledger)).transpose()?;
         Ok(amount.map(Amount::new))
     }
 
-    fn day(&self, field: &str) -> Result<Option<Day>, FormError> {
-        forms::day(self.text(field), field)
+    fn parse_optional_date(&self, field: &str) -> Result<Option<Day>, FormError> {
+        forms::parse_optional_date(self.field_text(field), field)
     }
 
-    fn integer<N: std::str::FromStr>(field: &str, text: &str) -> Result<N, FormError> {
-        text.parse().map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_count))
+    fn parse_integer<N: std::str::FromStr>(field: &str, text: &str) -> Result<N, FormError> {
+        text.parse().map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_count))
     }
 
     /// Splits a field into values separated by commas, semicolons or spaces.
-    fn values(&self, field: &str) -> impl Iterator<Item = &str> {
-        self.text(field).split([',', ';', ' ']).filter(|part| !part.is_empty())
+    fn split_field_values(&self, field: &str) -> impl Iterator<Item = &str> {
+        self.field_text(field).split([',', ';', ' ']).filter(|part| !part.is_empty())
     }
 
     /// Submits the command to the ledger.
     fn submit(&self, connection: &dyn Connection, ledger: u32) -> Result<CommandOutcome, ActionError> {
         let strings = &MessageCatalog::current().staff;
-        let required_id = |field| self.id(field)?.ok_or_else(|| FormError::of(field, strings.invalid_id));
+        let required_id =
+            |field| self.id(field)?.ok_or_else(|| FormError::for_field(field, strings.invalid_id));
         let action = match self.kind {
             AgreementForm::OpenDeposit => AgreementAction::OpenDeposit {
                 product_id: required_id("product_id")?,
-                renews: self.text("renews") == "yes",
+                renews: self.field_text("renews") == "yes",
             },
             AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
             AgreementForm::EndRule => AgreementAction::EndRule,
             AgreementForm::Limit => {
-                let limit = fen_workflows::formatting::parse_grouped_amount(self.text("limit"), ledger);
+                let limit = fen_workflows::formatting::parse_grouped_amount(self.field_text("limit"), ledger);
                 let error = || {
-                    forms::amount(self.text("limit"), "limit", ledger)
+                    forms::parse_positive_amount(self.field_text("limit"), "limit", ledger)
                         .err()
-                        .unwrap_or_else(|| FormError::of("limit", strings.zero_amount))
+                        .unwrap_or_else(|| FormError::for_field("limit", strings.zero_amount))
                 };
                 return Ok(order::set_limit(connection, self.account, limit.ok_or_else(error)?)?);
             }
-            AgreementForm::Rule => AgreementAction::SetRule(Box::new(self.rule(ledger)?)),
+            AgreementForm::Rule => AgreementAction::SetRule(Box::new(self.parse_spending_rule(ledger)?)),
             AgreementForm::Hold => AgreementAction::Hold {
                 reference: self.id("reference")?.unwrap_or_else(|| short_number(self.form)),
-                amount: self.amount("amount", ledger)?.unwrap_or(Amount::MAX),
+                amount: self.parse_optional_amount("amount", ledger)?.unwrap_or(Amount::MAX),
                 released_by: Vec::new(),
             },
             AgreementForm::ReleaseHold => AgreementAction::Release {
@@ -394,30 +399,35 @@ impl AgreementRequest {
                 by: None,
             },
         };
-        let mut on = self.day("on")?;
+        let mut on = self.parse_optional_date("on")?;
         if on.is_none() && self.kind == AgreementForm::OpenDeposit {
             on = initial_date(connection)?;
         }
         Ok(order::change_agreement(connection, self.account, on, action)?)
     }
 
-    fn rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
+    fn parse_spending_rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
         let strings = &MessageCatalog::current().staff;
         let payee = |text: &str| show::read(text).map(AccountId::new);
-        let payees: Result<Vec<AccountId>, _> = self.values("payees").map(payee).collect();
-        let codes = self.values("payee_codes").map(|code| Self::integer("payee_codes", code).map(Code::new));
-        let maximum = self.text("payments_max");
-        let maximum =
-            if maximum.is_empty() { None } else { Some(Self::integer::<u32>("payments_max", maximum)?) };
+        let payees: Result<Vec<AccountId>, _> = self.split_field_values("payees").map(payee).collect();
+        let codes = self
+            .split_field_values("payee_codes")
+            .map(|code| Self::parse_integer("payee_codes", code).map(Code::new));
+        let maximum = self.field_text("payments_max");
+        let maximum = if maximum.is_empty() {
+            None
+        } else {
+            Some(Self::parse_integer::<u32>("payments_max", maximum)?)
+        };
         Ok(SpendingRule {
-            payees: payees.map_err(|_| FormError::of("payees", strings.invalid_id))?,
+            payees: payees.map_err(|_| FormError::for_field("payees", strings.invalid_id))?,
             payee_codes: codes.collect::<Result<_, _>>()?,
-            payment_max: self.amount("payment_max", ledger)?,
-            day_max: self.amount("day_max", ledger)?,
-            total_max: self.amount("total_max", ledger)?,
+            payment_max: self.parse_optional_amount("payment_max", ledger)?,
+            day_max: self.parse_optional_amount("day_max", ledger)?,
+            total_max: self.parse_optional_amount("total_max", ledger)?,
             payments_max: maximum,
-            from: self.day("from")?,
-            until: self.day("until")?,
+            from: self.parse_optional_date("from")?,
+            until: self.parse_optional_date("until")?,
             rest_to: self.id("rest_to")?.map(AccountId::new),
         })
     }
@@ -425,8 +435,9 @@ impl AgreementRequest {
     fn send(&self, connection: &dyn Connection) -> Result<CommandOutcome, ActionError> {
         let strings = &MessageCatalog::current().staff;
         let found = connection.account(AccountId::new(self.account))?;
-        let found = found
-            .ok_or_else(|| FormError::of("", fill!(strings.no_account, account = format_id(self.account))))?;
+        let found = found.ok_or_else(|| {
+            FormError::for_field("", fill!(strings.no_account, account = format_id(self.account)))
+        })?;
         let outcome = self.submit(connection, found.ledger.get())?;
         // Setting a limit returns `set` however often it is repeated.
         if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
@@ -436,10 +447,10 @@ impl AgreementRequest {
 /// Returns a warning if the chosen term product would lock up the account's entire balance.
 async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Markup>, Error> {
     let session = &posted.session;
-    let products = deposit_products::cached(session).await;
-    let chosen = products.iter().find(|product| product.product_id == posted.text("product_id"));
-    let Some(term) = chosen.and_then(deposit_products::term) else { return Ok(Vec::new()) };
-    let account = session.query(move |connection| connection.account(AccountId::new(number))).await?;
+    let products = deposit_products::cached_deposit_products(session).await;
+    let chosen = products.iter().find(|product| product.product_id == posted.field_text("product_id"));
+    let Some(term) = chosen.and_then(deposit_products::format_fixed_term) else { return Ok(Vec::new()) };
+    let account = session.query_ledger(move |connection| connection.account(AccountId::new(number))).await?;
     let has_money = |account: &Account| account.credits_posted > account.debits_posted;
     let warning = |account: Account| {
         let sum = format!("{} {}", format_balance(&account), currency(account.ledger.get()));
@@ -463,21 +474,22 @@ pub(super) fn open_deposit(
     account: u128,
     product: &str,
 ) -> Result<(), ActionError> {
-    let product_id = fen_json::parse_id(product).map_err(|reason| FormError::of("product_id", reason))?;
+    let product_id =
+        fen_json::parse_id(product).map_err(|reason| FormError::for_field("product_id", reason))?;
     let action = AgreementAction::OpenDeposit { product_id, renews: false };
     check_outcome(order::change_agreement(connection, account, initial_date(connection)?, action)?)?;
     Ok(())
 }
 
 /// Handles a form that creates or ends an agreement.
-pub(super) async fn agree(
+pub(super) async fn handle_agreement_form(
     Path((account, form_name)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     let chosen =
         AgreementForm::ALL.into_iter().find(|kind| kind.name() == form_name).ok_or_else(Error::no_page)?;
-    let fields = FIELDS.iter().map(|name| (*name, posted.text(name).to_owned())).collect();
+    let fields = FORM_FIELD_NAMES.iter().map(|name| (*name, posted.field_text(name).to_owned())).collect();
     let request = AgreementRequest { kind: chosen, account: path_id(&account)?, form: posted.id()?, fields };
     let number = request.account;
     let back = format!("/console/accounts/{}", format_id(number));
@@ -492,7 +504,7 @@ pub(super) async fn agree(
             show::account_summary(session, number).await
         };
         if let Some(confirmation) =
-            forms::confirm_first(&posted, (&action(&account, chosen), &back), (&summary, &warnings))
+            forms::confirm_first(&posted, (&form_action_url(&account, chosen), &back), (&summary, &warnings))
         {
             return Ok(confirmation);
         }
@@ -505,21 +517,21 @@ pub(super) async fn agree(
             Ok(redirect_with_flash(session, &back, &confirmation_message(&outcome, &message)))
         }
         Err(error) => {
-            let lookup = session.query(move |connection| {
+            let lookup = session.query_ledger(move |connection| {
                 let number = AccountId::new(number);
-                Ok((connection.position(number)?, AccountAgreements::of(connection, number)?))
+                Ok((connection.account_position(number)?, AccountAgreements::load(connection, number)?))
             });
             let (position, agreed) = lookup.await?;
             let (ledger, limit) =
                 position.map_or((0, 0), |position| (position.account.ledger.get(), position.limit.get()));
-            let products = deposit_products::cached(session).await;
+            let products = deposit_products::cached_deposit_products(session).await;
             let context =
                 AccountContext { account: &account, ledger, limit, agreed: &agreed, products: &products };
             let form = html! {
                 (show::account_summary(session, number).await)
-                (form(session, &context, chosen, FormInput::resubmitted(&posted, &error)))
+                (render_agreement_form(session, &context, chosen, FormInput::from_rejected_form(&posted, &error)))
             };
-            Ok(rejected(session, chosen.title(strings), &back, &error, &form))
+            Ok(render_rejected_form_page(session, chosen.title(strings), &back, &error, &form))
         }
     }
 }

@@ -43,14 +43,14 @@ pub(super) struct BackgroundJobs(Arc<JobRegistry>);
 struct JobRegistry {
     files: Mutex<BTreeMap<u128, JobState>>,
     days: Mutex<Option<DayEndJob>>,
-    submitted: Mutex<Submitted>,
+    submitted: Mutex<SubmittedUploads>,
 }
 
 /// Submitted uploads, so that a resubmission is recognised even after the uploaded file was removed.
 #[derive(Default)]
-pub(super) struct Submitted(BTreeMap<u128, BatchEntry>);
+pub(super) struct SubmittedUploads(BTreeMap<u128, BatchEntry>);
 
-impl Submitted {
+impl SubmittedUploads {
     pub(super) fn get(&self, upload: u128) -> Option<&BatchEntry> {
         self.0.get(&upload)
     }
@@ -85,7 +85,7 @@ fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
 
 impl BackgroundJobs {
     /// Locks the record of submitted uploads, so that a form that is sent twice submits its file once.
-    pub(super) fn lock_submissions(&self) -> MutexGuard<'_, Submitted> {
+    pub(super) fn lock_submissions(&self) -> MutexGuard<'_, SubmittedUploads> {
         lock_ignoring_poison(&self.0.submitted)
     }
 
@@ -109,7 +109,7 @@ impl BackgroundJobs {
         tokio::task::spawn_blocking(move || {
             let result =
                 run_at_low_priority(|| PaymentFiles::new(&*connection, directory).execute_due_items(&entry));
-            sums.invalidate(&user);
+            sums.invalidate_for_user(&user);
             let mut files = lock_ignoring_poison(&jobs.0.files);
             match result {
                 Ok(_finished) => files.remove(&key),
@@ -148,7 +148,7 @@ impl BackgroundJobs {
                     report_progress(progress, Some(JobState::Running));
                 })
             });
-            sums.invalidate(&user);
+            sums.invalidate_for_user(&user);
             match closed {
                 Ok(progress) => report_progress(&progress, None),
                 Err(error) => {

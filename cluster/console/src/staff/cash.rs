@@ -5,7 +5,7 @@ use super::forms::{FieldKind, FormInput};
 use super::show;
 use crate::layout;
 use crate::session::Session;
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use fen_book::{Account, AccountFlags, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{AccountSearch, Direction, Period};
@@ -38,8 +38,10 @@ fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, Connec
 
 /// Returns the bank's own accounts in a currency as (id, label) pairs. Empty while the lookup is still
 /// running.
-pub(super) async fn choices(session: &Session, ledger: u32) -> Vec<(String, String)> {
-    let found = session.sum("the bank's own accounts", Freshness::For(CACHE_TTL), internal_accounts).await;
+pub(super) async fn internal_account_choices(session: &Session, ledger: u32) -> Vec<(String, String)> {
+    let found = session
+        .cached_aggregate("the bank's own accounts", FreshnessPolicy::For(CACHE_TTL), internal_accounts)
+        .await;
     let Some((found, _)) = found.ok().and_then(|found| found.value_with_age) else { return Vec::new() };
     let code = session.messages().staff.account_code;
     let in_currency = found.iter().filter(|account| account.ledger.get() == ledger);
@@ -51,16 +53,20 @@ pub(super) async fn choices(session: &Session, ledger: u32) -> Vec<(String, Stri
 }
 
 /// Renders a payment's counterparty. The bank's own accounts have no named holder.
-pub(super) fn party(session: &Session, party: AccountId, choices: &[(String, String)]) -> Markup {
+pub(super) fn render_counterparty(
+    session: &Session,
+    party: AccountId,
+    choices: &[(String, String)],
+) -> Markup {
     let is_internal = choices.iter().any(|(number, _)| *number == format_id(party.get()));
     html! {
-        (show::party(party))
+        (show::render_counterparty(party))
         @if is_internal { " " span.person { (session.messages().people.the_bank) } }
     }
 }
 
 /// Renders the form for a cash deposit or withdrawal. `direction` is `in` or `out`.
-pub(super) fn form(
+pub(super) fn render_cash_form(
     session: &Session,
     (account, ledger, direction): (&str, u32, &str),
     choices: &[(String, String)],
@@ -70,14 +76,14 @@ pub(super) fn form(
     let fields = html! {
         input type="hidden" name="ledger" value=(ledger);
         input type="hidden" name="way" value=(direction);
-        (input.field(staff.amount, "amount", FieldKind::Amount(ledger), ""))
-        (input.choice(strings.cash_account, "cash", choices, choices.first().map_or("", |(id, _)| id)))
-        button { (title(session, direction)) }
+        (input.render_required_field(staff.amount, "amount", FieldKind::Amount(ledger), ""))
+        (input.render_select(strings.cash_account, "cash", choices, choices.first().map_or("", |(id, _)| id)))
+        button { (cash_form_title(session, direction)) }
     };
-    layout::form(session, &format!("/console/accounts/{account}/cash"), &fields)
+    layout::render_post_form(session, &format!("/console/accounts/{account}/cash"), &fields)
 }
 
-pub(super) fn title(session: &Session, direction: &str) -> &'static str {
+pub(super) fn cash_form_title(session: &Session, direction: &str) -> &'static str {
     let strings = &session.messages().people;
     if direction == "in" { strings.cash_in } else { strings.cash_out }
 }

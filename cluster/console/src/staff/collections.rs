@@ -4,19 +4,22 @@ mod case;
 mod work_list;
 
 use super::{documents, show};
-use crate::components::{Tone, badge};
+use crate::components::{StatusTone, render_badge};
 use crate::i18n::MessageCatalog;
 use crate::route::{get, post};
-use crate::session::Site;
+use crate::session::ConsoleState;
 use axum::Router;
 use fen_json::collections::PaymentPromise;
 use maud::Markup;
 
-pub(super) fn routes() -> Router<Site> {
+pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
-        .route("/console/collections", get(work_list::page).merge(post(work_list::remind)))
+        .route(
+            "/console/collections",
+            get(work_list::work_list_page).merge(post(work_list::handle_reminder_form)),
+        )
         .route("/console/collections/letters.pdf", get(documents::reminder_letters))
-        .route("/console/collections/{loan}", get(case::page))
+        .route("/console/collections/{loan}", get(case::case_page))
         .route("/console/collections/{loan}/{action}", post(case::submit))
 }
 
@@ -28,7 +31,7 @@ fn promise_state(promise: &PaymentPromise) -> Markup {
         "kept" => strings.promise_kept,
         "broken" => strings.promise_broken,
         "replaced" => strings.promise_replaced,
-        other => return show::status(other),
+        other => return show::status_badge(other),
     };
-    badge(Tone::of_status(&promise.state), text)
+    render_badge(StatusTone::from_status_name(&promise.state), text)
 }

@@ -1,15 +1,15 @@
 //! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
 use super::forms::{
-    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
-    run_action,
+    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    render_rejected_form_page, run_action,
 };
 use super::opening_form::open_form;
 use super::show::{self, path_id};
 use super::{agreements, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, list};
+use crate::layout::{self, TableColumn, render_stacking_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -30,26 +30,31 @@ use maud::{Markup, html};
 type CustomerAccounts = (Vec<Account>, Vec<(u32, LoanResponse)>);
 
 fn load_accounts(connection: &dyn Connection, customer_id: u64) -> Result<CustomerAccounts, ConnectionError> {
-    let accounts = customer::accounts(connection, customer_id)?;
+    let accounts = customer::customer_accounts(connection, customer_id)?;
     let mut loans = Vec::new();
     for account in &accounts {
-        let account_loans = customer::loans(connection, account)?;
+        let account_loans = customer::account_loans(connection, account)?;
         loans.extend(account_loans.into_iter().map(|loan| (account.ledger.get(), loan)));
     }
     Ok((accounts, loans))
 }
 
-pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> PageResult {
+pub(super) async fn customer_page(session: Session, Path(customer_id): Path<String>) -> PageResult {
     let strings = &session.messages().staff;
     let customer_id = customer::customer_number(path_id(&customer_id)?);
-    let (accounts, loans) = session.query(move |connection| load_accounts(connection, customer_id)).await?;
+    let (accounts, loans) =
+        session.query_ledger(move |connection| load_accounts(connection, customer_id)).await?;
     let details =
-        session.query_customers(move |file| file.details(customer_id)).await.ok().flatten().flatten();
+        session.query_customers(move |file| file.lookup_details(customer_id)).await.ok().flatten().flatten();
     if accounts.is_empty() && details.is_none() {
         return Err(Error::not_found(fill!(strings.no_customer, customer = customer_id)));
     }
-    session.recent_customers.record(&session.principal, customer_id);
-    let products = if session.may(Permission::Lend) { products::cached(&session).await } else { Vec::new() };
+    session.recent_customers.record_view(&session.principal, customer_id);
+    let products = if session.has_permission(Permission::Lend) {
+        products::cached_product_choices(&session).await
+    } else {
+        Vec::new()
+    };
     let opening = open_form(&session, Some(customer_id), FormInput::default()).await;
     let microfinance = microfinance::customer_section(&session, &accounts).await;
     let account_choices = lending::account_choices(&accounts);
@@ -60,15 +65,15 @@ pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> P
         h2 { (strings.loans) }
         (loan_table(strings, &loans))
         (microfinance)
-        @if session.may(Permission::Lend) && !accounts.is_empty() {
-            (lending::form(&session, &format!("/console/customers/{customer_id}/loans"), (&account_choices, &products), FormInput::default()))
+        @if session.has_permission(Permission::Lend) && !accounts.is_empty() {
+            (lending::render_disbursement_form(&session, &format!("/console/customers/{customer_id}/loans"), (&account_choices, &products), FormInput::default()))
         }
         (opening)
     };
     let number = format!("{} {customer_id}", strings.customer);
     let name = details.as_ref().map_or("", |details| details.get(DetailField::Name));
     let title = if name.is_empty() { number } else { format!("{name} · {number}") };
-    Ok(layout::page(&session, &title, &body).into_response())
+    Ok(layout::render_page(&session, &title, &body).into_response())
 }
 
 fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
@@ -87,7 +92,7 @@ fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
             html! { (unsigned_money(ledger, account.debits_pending.get())) },
         ]
     };
-    list(&columns, &accounts.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &accounts.iter().map(row).collect::<Vec<_>>())
 }
 
 fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {
@@ -106,10 +111,12 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
         let number = fen_workflows::formatting::parse_id(&loan.id).unwrap_or_default();
         // The total cost including fees is shown on the loan's own page.
         vec![
-            show::loan(number),
-            show::product(&loan.product_id),
+            show::loan_link(number),
+            show::product_link(&loan.product_id),
             show::loan_status(loan),
-            show::day(show::price(loan).split([';', '；']).next().unwrap_or_default()),
+            show::render_date_cell(
+                show::format_loan_price(loan).split([';', '；']).next().unwrap_or_default(),
+            ),
             money(loan.drawn.0),
             money(loan.balances.principal.0),
             money(loan.overdue.total().0),
@@ -118,7 +125,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
             } },
         ]
     };
-    list(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
 }
 
 /// The submitted fields for opening an account.
@@ -140,7 +147,8 @@ impl AccountOpeningForm {
         let strings = &MessageCatalog::current().staff;
         let currency = Currency::from_code(&self.currency.to_uppercase());
         let currency = currency.filter(|currency| currency.replaced_by().is_none());
-        let ledger = currency.ok_or_else(|| FormError::of("currency", strings.invalid_currency))?.number();
+        let ledger =
+            currency.ok_or_else(|| FormError::for_field("currency", strings.invalid_currency))?.number();
         if let Some((_, product_ledger)) =
             self.product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger)
         {
@@ -148,9 +156,13 @@ impl AccountOpeningForm {
                 MessageCatalog::current().people.product_currency_differs,
                 currency = self::currency(*product_ledger)
             );
-            return Err(FormError::of("product_id", message).into());
+            return Err(FormError::for_field("product_id", message).into());
         }
-        let limit = if self.limit.is_empty() { 0 } else { forms::amount(&self.limit, "limit", ledger)? };
+        let limit = if self.limit.is_empty() {
+            0
+        } else {
+            forms::parse_positive_amount(&self.limit, "limit", ledger)?
+        };
         let mut number = match self.customer.map(u128::from) {
             None => short_number(self.form),
             Some(customer) => {
@@ -192,14 +204,15 @@ async fn identity_warnings(session: &Session, details: &CustomerDetails, own_num
         return Vec::new();
     }
     let query = identity.clone();
-    let found = session.query_customers(move |file| file.find(&query, MATCHES_MAX)).await.ok().flatten();
+    let found =
+        session.query_customers(move |file| file.find_by_name(&query, MATCHES_MAX)).await.ok().flatten();
     let duplicates = found.into_iter().flatten().filter(|found| {
         let mut numbers = found.details.get(DetailField::Identity).split([',', ';']);
         found.customer != own_number && numbers.any(|number| plain(number) == identity)
     });
     let warnings = duplicates.map(|found| {
         let label = format!("{} · {}", found.details.get(DetailField::Name), found.customer);
-        let link = show::link(&format!("/console/customers/{}", found.customer), &label);
+        let link = show::render_link(&format!("/console/customers/{}", found.customer), &label);
         html! { (session.messages().people.identity_exists) " " (link) }
     });
     warnings.collect()
@@ -207,18 +220,18 @@ async fn identity_warnings(session: &Session, details: &CustomerDetails, own_num
 
 pub(super) async fn open(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
-    let customer = posted.text("customer").parse().ok();
-    let products = deposit_products::cached(session).await;
-    let product = products.iter().find(|product| product.product_id == posted.text("product_id"));
+    let customer = posted.field_text("customer").parse().ok();
+    let products = deposit_products::cached_deposit_products(session).await;
+    let product = products.iter().find(|product| product.product_id == posted.field_text("product_id"));
     let opening = AccountOpeningForm {
         form: posted.id()?,
         customer,
-        currency: posted.text("currency").to_owned(),
-        limit: posted.text("limit").to_owned(),
+        currency: posted.field_text("currency").to_owned(),
+        limit: posted.field_text("limit").to_owned(),
         product: product.map(|product| (product.product_id.clone(), product.ledger)),
     };
     // A user who may not open accounts gets that error first, whatever fields are missing.
-    let may_open = session.may(Permission::OpenAccounts);
+    let may_open = session.has_permission(Permission::OpenAccounts);
     let needs_details = customer.is_none() && session.customers.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     if let Ok(Some(details)) = &customer_details {
@@ -249,10 +262,10 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
             Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &strings))
         }
         Err(error) => {
-            let form = open_form(session, customer, FormInput::resubmitted(&posted, &error)).await;
+            let form = open_form(session, customer, FormInput::from_rejected_form(&posted, &error)).await;
             let back = customer
                 .map_or("/console/customers".to_owned(), |customer| format!("/console/customers/{customer}"));
-            Ok(rejected(session, strings.open_account, &back, &error, &form))
+            Ok(render_rejected_form_page(session, strings.open_account, &back, &error, &form))
         }
     }
 }
@@ -260,5 +273,5 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
 /// Renders the customers page before any search.
 pub(super) async fn start(session: Session) -> Markup {
     let body = super::search::start(&session).await;
-    layout::page(&session, session.messages().staff.customers, &body)
+    layout::render_page(&session, session.messages().staff.customers, &body)
 }

@@ -2,11 +2,11 @@
 
 use super::background_jobs::{BackgroundJobs, DayEndJob, JobState};
 use super::files;
-use super::forms::{self, FormError, PageResult, rejected};
+use super::forms::{self, FormError, PageResult, render_rejected_form_page};
 use super::show;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::Extension;
@@ -17,44 +17,48 @@ use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
-pub(super) async fn page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
+pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
     let strings = &session.messages().staff;
     // Users who close days can see which files are due, but no other details of them.
-    let may_see_files = session.may(Permission::ReadFiles) || session.may(Permission::RunNodes);
+    let may_see_files =
+        session.has_permission(Permission::ReadFiles) || session.has_permission(Permission::RunNodes);
     // Read this before querying the ledger, so that days reported as closed are also closed in the displayed
     // values.
     let closing = jobs.day_end_job();
-    let found = session.query(move |connection| {
+    let found = session.query_ledger(move |connection| {
         let files = if may_see_files { connection.batches(None)? } else { Vec::new() };
         Ok((connection.day_end_status()?, files))
     });
     let (status, files) = found.await?;
     let today = status.business_date;
     let metrics = [
-        (strings.business_date, html! { (today.map_or_else(|| strings.none_yet.to_owned(), show::date)) }),
+        (
+            strings.business_date,
+            html! { (today.map_or_else(|| strings.none_yet.to_owned(), show::format_business_date)) },
+        ),
         (
             strings.closed_through,
             html! {
-                (status.last_closed.map_or_else(|| strings.none_yet.to_owned(), |(day, _)| show::date(day)))
+                (status.last_closed.map_or_else(|| strings.none_yet.to_owned(), |(day, _)| show::format_business_date(day)))
             },
         ),
     ];
     let is_running = closing.as_ref().is_some_and(|closing| closing.state == Some(JobState::Running));
     let body = html! {
         div #day data-live {
-            (items(&metrics))
+            (render_key_metrics(&metrics))
             @if let Some(closing) = &closing { (render_progress(strings, closing)) }
         }
         @if !is_running {
-            (preview(&session, today, &files))
-            @if session.may(Permission::RunNodes) { (form(&session, today, "")) }
+            (render_day_end_preview(&session, today, &files))
+            @if session.has_permission(Permission::RunNodes) { (render_day_end_form(&session, today, "")) }
         }
     };
-    Ok(layout::page(&session, strings.day_end, &body).into_response())
+    Ok(layout::render_page(&session, strings.day_end, &body).into_response())
 }
 
 /// Renders a preview of what closing the business date does.
-fn preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Markup {
+fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Markup {
     let strings = &session.messages().staff;
     let is_due = |entry: &&BatchEntry| {
         let is_active = matches!(
@@ -73,10 +77,10 @@ fn preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry])
             li { (strings.day_end_files) }
         }
         @if unreleased > 0 {
-            (layout::message(Severity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
+            (layout::render_message(Severity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
         }
-        @if !due.is_empty() && session.may(Permission::ReadFiles) {
-            h3 { (strings.files_due) } (files::list(session, &due))
+        @if !due.is_empty() && session.has_permission(Permission::ReadFiles) {
+            h3 { (strings.files_due) } (files::render_files_table(session, &due))
         } @else if !due.is_empty() {
             h3 { (strings.files_due_elsewhere) }
             ul { @for entry in &due { li { (entry.file.message_id) } } }
@@ -84,25 +88,27 @@ fn preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry])
     }
 }
 
-fn form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Markup {
+fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Markup {
     let strings = &session.messages().staff;
-    let today = today.map(show::date).unwrap_or_default();
+    let today = today.map(show::format_business_date).unwrap_or_default();
     let initial = if entered.is_empty() { &today } else { entered };
     let fields = html! {
-        (layout::field(strings.close_through, "through", "date", initial))
+        (layout::render_required_field(strings.close_through, "through", "date", initial))
         button { (strings.close_day) }
     };
     html! {
         p { (strings.cannot_reopen) }
-        (layout::form(session, "/console/day-end", &fields))
+        (layout::render_post_form(session, "/console/day-end", &fields))
     }
 }
 
 /// Renders what has been done so far and what was skipped.
 fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     let progress = &closing.progress;
-    let (through, today) =
-        (show::date(closing.through), progress.business_date.map(show::date).unwrap_or_default());
+    let (through, today) = (
+        show::format_business_date(closing.through),
+        progress.business_date.map(show::format_business_date).unwrap_or_default(),
+    );
     let (tone, message) = match (&closing.state, progress.rejection) {
         (Some(JobState::Running), _) if today.is_empty() => {
             (Severity::Warning, fill!(strings.day_end_started, date = through))
@@ -111,7 +117,7 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
         (Some(JobState::Stopped(reason)), _) => {
             (Severity::Error, format!("{} {reason}", strings.day_end_stopped))
         }
-        (None, Some(status)) => (Severity::Error, crate::i18n::rejection(status.name()).1),
+        (None, Some(status)) => (Severity::Error, crate::i18n::rejection_field_and_message(status.name()).1),
         (None, None) => {
             (Severity::Success, fill!(strings.closed_days, through, loans = count(progress.loans)))
         }
@@ -120,27 +126,27 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     let skipped: Vec<Vec<Markup>> =
         progress.skipped.iter().map(|(name, reason)| vec![html! { (name) }, html! { (reason) }]).collect();
     html! {
-        (layout::message(tone, &html! { p { (message) } }))
+        (layout::render_message(tone, &html! { p { (message) } }))
         @if !progress.files.is_empty() { p { (strings.files_done) " " (progress.files.join(", ")) } }
-        @if !skipped.is_empty() { h3 { (strings.files_skipped) } (table(&columns, &skipped)) }
+        @if !skipped.is_empty() { h3 { (strings.files_skipped) } (render_scrolling_table(&columns, &skipped)) }
     }
 }
 
 pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
-    let today = session.query(|connection| connection.day_end_status()).await?.business_date;
+    let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
     let reject = |error: &FormError| {
-        Ok(rejected(
+        Ok(render_rejected_form_page(
             session,
             strings.day_end,
             "/console/day-end",
             error,
-            &form(session, today, posted.text("through")),
+            &render_day_end_form(session, today, posted.field_text("through")),
         ))
     };
-    let through = match forms::day(posted.text("through"), "through") {
+    let through = match forms::parse_optional_date(posted.field_text("through"), "through") {
         Ok(Some(day)) => BusinessDate::new(day.number()),
-        Ok(None) => return reject(&FormError::of("through", strings.invalid_date)),
+        Ok(None) => return reject(&FormError::for_field("through", strings.invalid_date)),
         Err(error) => return reject(&error),
     };
     if today.is_some_and(|today| through < today) {
@@ -148,10 +154,10 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
         return Ok(redirect_with_flash(
             session,
             "/console/day-end",
-            &fill!(strings.closed_already, through = show::date(through)),
+            &fill!(strings.closed_already, through = show::format_business_date(through)),
         ));
     }
-    let directory = files::directory(session)?;
+    let directory = files::files_directory(session)?;
     let rules = files::load_rules(&directory, "");
     let rules = rules.map_err(|error| Error::bad_request(error.message))?;
     let message = if jobs.close_days(session, directory, rules, through) {
@@ -159,5 +165,9 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
     } else {
         strings.day_end_running
     };
-    Ok(redirect_with_flash(session, "/console/day-end", &fill!(message, date = show::date(through))))
+    Ok(redirect_with_flash(
+        session,
+        "/console/day-end",
+        &fill!(message, date = show::format_business_date(through)),
+    ))
 }

@@ -3,7 +3,7 @@
 use crate::bank_settings::BankSettings;
 use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::shown::{currency, decimal};
@@ -23,8 +23,10 @@ fn load_deposit_products(
 }
 
 /// Returns all deposit products. Empty while the lookup is still running.
-pub(super) async fn cached(session: &Session) -> Vec<DepositProductResponse> {
-    let found = session.sum("deposit products", Freshness::UntilChanged, load_deposit_products).await;
+pub(super) async fn cached_deposit_products(session: &Session) -> Vec<DepositProductResponse> {
+    let found = session
+        .cached_aggregate("deposit products", FreshnessPolicy::UntilChanged, load_deposit_products)
+        .await;
     let found = found.ok().and_then(|found| found.value_with_age);
     found.map(|(found, _)| found.to_vec()).unwrap_or_default()
 }
@@ -45,14 +47,14 @@ fn format_rate_range(terms: &Value) -> String {
 }
 
 /// Formats the product's fixed term, or returns `None` for an instant-access product.
-pub(super) fn term(product: &DepositProductResponse) -> Option<String> {
+pub(super) fn format_fixed_term(product: &DepositProductResponse) -> Option<String> {
     let (term, strings) = (&product.terms["term"], &MessageCatalog::current().people);
     let months = term["months"].as_u64().map(|months| fill!(strings.for_months, months));
     months.or_else(|| term["matures_on"].as_str().map(|day| fill!(strings.until_day, day)))
 }
 
 /// Returns the products in one currency or in all as (id, label) pairs. Empty if there are none or too many.
-pub(super) fn choices(
+pub(super) fn deposit_product_choices(
     products: &[DepositProductResponse],
     ledger: Option<u32>,
     empty_label: &str,
@@ -64,7 +66,8 @@ pub(super) fn choices(
     }
     let settings = BankSettings::current();
     let line = |product: &&DepositProductResponse| {
-        let term = term(product).unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
+        let term = format_fixed_term(product)
+            .unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
         let parts = [currency(product.ledger), format_rate_range(&product.terms), term];
         let name = settings.deposit_product(&product.product_id).unwrap_or(&product.product_id);
         (product.product_id.clone(), format!("{name}: {}", parts.join(", ")))

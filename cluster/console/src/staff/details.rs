@@ -1,6 +1,6 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
-use super::forms::{FieldKind, FormError, FormInput, PageResult, rejected};
+use super::forms::{FieldKind, FormError, FormInput, PageResult, render_rejected_form_page};
 use super::show::path_id;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, People, fill};
@@ -14,7 +14,7 @@ use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
 /// Returns the label of a field.
-pub(super) fn label(strings: &People, field: DetailField) -> &'static str {
+pub(super) fn field_label(strings: &People, field: DetailField) -> &'static str {
     match field {
         DetailField::Name => strings.name,
         DetailField::OtherName => strings.other_name,
@@ -27,26 +27,31 @@ pub(super) fn label(strings: &People, field: DetailField) -> &'static str {
 }
 
 /// Renders the form fields, prefilled with the current details. The name is required.
-pub(super) fn fields(strings: &People, details: &CustomerDetails, input: FormInput<'_>) -> Markup {
+pub(super) fn render_detail_fields(
+    strings: &People,
+    details: &CustomerDetails,
+    input: FormInput<'_>,
+) -> Markup {
     html! {
         @for field in DetailField::ALL {
-            @let (label, initial) = (label(strings, field), details.get(field));
+            @let (label, initial) = (field_label(strings, field), details.get(field));
             @if field == DetailField::Name {
-                (input.field(label, field.name(), FieldKind::Text, initial))
+                (input.render_required_field(label, field.name(), FieldKind::Text, initial))
             } @else {
-                (input.optional(label, field.name(), FieldKind::Text, initial))
+                (input.render_optional_field(label, field.name(), FieldKind::Text, initial))
             }
         }
     }
 }
 
-/// Parses the input of [`fields`]. An empty field clears its value.
+/// Parses the input of [`render_detail_fields`]. An empty field clears its value.
 pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, FormError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
-        details = details.with(field, posted.text(field.name()));
+        details = details.with(field, posted.field_text(field.name()));
     }
-    let missing = || FormError::of(DetailField::Name.name(), MessageCatalog::current().people.name_missing);
+    let missing =
+        || FormError::for_field(DetailField::Name.name(), MessageCatalog::current().people.name_missing);
     if details.get(DetailField::Name).is_empty() { Err(missing()) } else { Ok(details) }
 }
 
@@ -56,7 +61,8 @@ pub(super) async fn save(
     customer: u64,
     details: CustomerDetails,
 ) -> Result<&'static str, Error> {
-    let missing = session.query_customers(move |file| file.change(vec![(customer, details)])).await?;
+    let missing =
+        session.query_customers(move |file| file.upsert_customers(vec![(customer, details)])).await?;
     let is_replicated = missing.is_none_or(|missing| missing.is_empty());
     Ok(if is_replicated { "" } else { session.messages().people.not_yet_replicated })
 }
@@ -73,14 +79,14 @@ pub(super) fn render(session: &Session, customer: u64, details: Option<&Customer
         (!text.is_empty()).then_some((field, text))
     });
     html! {
-        dl.details { @for (field, text) in non_empty { div { dt { (label(strings, field)) } dd { (text) } } } }
-        @if session.may(Permission::OpenAccounts) {
-            (layout::content(&html! {
+        dl.details { @for (field, text) in non_empty { div { dt { (field_label(strings, field)) } dd { (text) } } } }
+        @if session.has_permission(Permission::OpenAccounts) {
+            (layout::render_action_row(&html! {
                 details name="act" {
                     summary { (strings.change) }
-                    (form(session, customer, details.unwrap_or(&empty), FormInput::default()))
+                    (render_details_form(session, customer, details.unwrap_or(&empty), FormInput::default()))
                 }
-                @if details.is_some() && session.may(Permission::Lend) {
+                @if details.is_some() && session.has_permission(Permission::Lend) {
                     details name="act" { summary { (strings.erase) } (erase_form(session, customer)) }
                 }
             }))
@@ -88,19 +94,27 @@ pub(super) fn render(session: &Session, customer: u64, details: Option<&Customer
     }
 }
 
-fn form(session: &Session, customer: u64, details: &CustomerDetails, input: FormInput<'_>) -> Markup {
+fn render_details_form(
+    session: &Session,
+    customer: u64,
+    details: &CustomerDetails,
+    input: FormInput<'_>,
+) -> Markup {
     let strings = &session.messages().people;
-    let body = html! { (fields(strings, details, input)) button { (strings.save) } };
-    layout::form(session, &format!("/console/customers/{customer}/details"), &body)
+    let body = html! { (render_detail_fields(strings, details, input)) button { (strings.save) } };
+    layout::render_post_form(session, &format!("/console/customers/{customer}/details"), &body)
 }
 
 fn erase_form(session: &Session, customer: u64) -> Markup {
     let strings = &session.messages().people;
     let body = html! { p { (strings.erase_help) } button.grave { (strings.erase_confirm) } };
-    layout::form(session, &format!("/console/customers/{customer}/erase"), &body)
+    layout::render_post_form(session, &format!("/console/customers/{customer}/erase"), &body)
 }
 
-pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn update_customer_details(
+    Path(customer_param): Path<String>,
+    posted: PostedForm,
+) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
     let customer = customer::customer_number(path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
@@ -118,15 +132,19 @@ pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedFor
             ))
         }
         Err(error) => {
-            let form =
-                form(session, customer, &CustomerDetails::default(), FormInput::resubmitted(&posted, &error));
-            Ok(rejected(session, strings.change, &back, &error, &form))
+            let form = render_details_form(
+                session,
+                customer,
+                &CustomerDetails::default(),
+                FormInput::from_rejected_form(&posted, &error),
+            );
+            Ok(render_rejected_form_page(session, strings.change, &back, &error, &form))
         }
     }
 }
 
 /// Erases a customer who has no remaining balances or loans at the bank.
-pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
     let number = customer::customer_number(path_id(&customer_param)?);
     let back = format!("/console/customers/{number}");
@@ -134,8 +152,11 @@ pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm
         return Ok(page);
     }
     let unsettled = session
-        .query(move |connection| {
-            customer::first_unsettled_obligation(connection, &customer::accounts(connection, number)?)
+        .query_ledger(move |connection| {
+            customer::first_unsettled_obligation(
+                connection,
+                &customer::customer_accounts(connection, number)?,
+            )
         })
         .await?;
     let reason = match unsettled {
@@ -149,5 +170,5 @@ pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm
         }
         Some(UnsettledObligation::Loan(loan)) => fill!(strings.loan_unsettled, loan),
     };
-    Ok(rejected(session, strings.erase, &back, &FormError::of("", reason), &html! {}))
+    Ok(render_rejected_form_page(session, strings.erase, &back, &FormError::for_field("", reason), &html! {}))
 }

@@ -18,8 +18,8 @@ use fen_terms::Day;
 use maud::Markup;
 
 /// Renders links to documents from (URL, label) pairs.
-pub(super) fn links(documents: &[(String, &str)]) -> Markup {
-    crate::components::toolbar(documents)
+pub(super) fn render_document_links(documents: &[(String, &str)]) -> Markup {
+    crate::components::render_toolbar(documents)
 }
 
 fn page_error(cause: DocumentError) -> Error {
@@ -39,24 +39,24 @@ const LETTERS_MAX: usize = 100;
 /// A document, and those that follow it in the same PDF.
 type DocumentSet = (CustomerDocument, Vec<CustomerDocument>);
 
-async fn download(
+async fn download_document(
     session: &Session,
     format: DocumentFormat,
     build: impl FnOnce(&DocumentSource<'_>) -> Result<CustomerDocument, DocumentError> + Send + 'static,
 ) -> PageResult {
-    download_set(session, format, move |source| Ok((build(source)?, Vec::new()))).await
+    download_documents(session, format, move |source| Ok((build(source)?, Vec::new()))).await
 }
 
 /// Builds and serializes documents on a blocking thread.
-async fn download_set(
+async fn download_documents(
     session: &Session,
     format: DocumentFormat,
     build: impl FnOnce(&DocumentSource<'_>) -> Result<DocumentSet, DocumentError> + Send + 'static,
 ) -> PageResult {
     let files = session.host.files_directory();
     // Users who may not see customer names get documents without them.
-    let customers = session.customers.clone().filter(|_| session.may(Permission::ReadCustomers));
-    let written = session.query(move |books| {
+    let customers = session.customers.clone().filter(|_| session.has_permission(Permission::ReadCustomers));
+    let written = session.query_ledger(move |books| {
         let write = || -> Result<(String, Vec<u8>), DocumentError> {
             let settings = files
                 .as_deref()
@@ -70,7 +70,10 @@ async fn download_set(
             };
             let ((document, others), fonts) = (build(&source)?, Fonts::cached(&settings));
             if !others.is_empty() {
-                return Ok(("reminders.pdf".to_owned(), document.render_with(&others, &settings, &fonts)?));
+                return Ok((
+                    "reminders.pdf".to_owned(),
+                    document.render_combined_pdf(&others, &settings, &fonts)?,
+                ));
             }
             let bytes = document.render(format, &settings, &fonts)?;
             Ok((format!("{}.{}", document.file_name, format.extension()), bytes))
@@ -95,7 +98,7 @@ fn parse_file_name(file: &str) -> Result<(&str, DocumentFormat), Error> {
 }
 
 /// Returns the requested date range, which is unbounded by default.
-fn days(query: &PageQuery) -> Result<StatementDays, Error> {
+fn parse_date_range(query: &PageQuery) -> Result<StatementDays, Error> {
     let day = |name| match query_param(query, name) {
         "" => Ok(None),
         text => Day::parse(text)
@@ -111,10 +114,10 @@ pub(super) async fn account_document(
     Path((account, file)): Path<(String, String)>,
     query: PageQuery,
 ) -> PageResult {
-    let (account, days) = (AccountId::new(path_id(&account)?), days(&query)?);
+    let (account, days) = (AccountId::new(path_id(&account)?), parse_date_range(&query)?);
     match parse_file_name(&file)? {
         ("statement", format) => {
-            download(&session, format, move |source| source.statement(account, days)).await
+            download_document(&session, format, move |source| source.build_statement(account, days)).await
         }
         _ => Err(Error::no_page()),
     }
@@ -127,8 +130,12 @@ pub(super) async fn loan_document(
 ) -> PageResult {
     let loan = path_id(&loan)?;
     match parse_file_name(&file)? {
-        ("schedule", format) => download(&session, format, move |source| source.schedule(loan)).await,
-        ("reminder", format) => download(&session, format, move |source| source.reminder(loan)).await,
+        ("schedule", format) => {
+            download_document(&session, format, move |source| source.build_schedule(loan)).await
+        }
+        ("reminder", format) => {
+            download_document(&session, format, move |source| source.build_reminder(loan)).await
+        }
         _ => Err(Error::no_page()),
     }
 }
@@ -140,22 +147,22 @@ pub(super) async fn reminder_letters(session: Session, query: PageQuery) -> Page
         let limit = fill!(session.messages().collections.select_loans, loans_max = LETTERS_MAX);
         return Err(Error::bad_request(limit));
     }
-    download_set(&session, DocumentFormat::Pdf, move |source| {
+    download_documents(&session, DocumentFormat::Pdf, move |source| {
         let mut letters = Vec::new();
         for loan in &loans {
-            match source.reminder(*loan) {
+            match source.build_reminder(*loan) {
                 Err(DocumentError::NothingToReport(_)) => {}
                 letter => letters.push(letter?),
             }
         }
         // Without any letter, the first loan's error explains why.
-        let first = if letters.is_empty() { source.reminder(loans[0])? } else { letters.remove(0) };
+        let first = if letters.is_empty() { source.build_reminder(loans[0])? } else { letters.remove(0) };
         Ok((first, letters))
     })
     .await
 }
 
-pub(super) async fn receipt(session: Session, Path(payment): Path<String>) -> PageResult {
+pub(super) async fn download_receipt(session: Session, Path(payment): Path<String>) -> PageResult {
     let payment = TransferId::new(path_id(&payment)?);
-    download(&session, DocumentFormat::Pdf, move |source| source.receipt(payment)).await
+    download_document(&session, DocumentFormat::Pdf, move |source| source.build_receipt(payment)).await
 }

@@ -9,15 +9,15 @@ mod parties;
 mod payee_check;
 mod templates;
 
-pub(super) use templates::template;
+pub(super) use templates::download_template;
 
 use super::background_jobs::{BackgroundJobs, JobState, lock_draft};
-use super::forms::{FormError, PageResult, rejected};
+use super::forms::{FormError, PageResult, render_rejected_form_page};
 use super::show;
 use crate::error::Error;
 use crate::host::Host;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, items};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::Extension;
@@ -33,7 +33,7 @@ use fen_customers::text_key;
 use fen_ledger::StatementLine;
 use fen_payments::file_store::{FileStoreError, format_sum};
 use fen_payments::run_at_low_priority;
-use fen_payments::uploads::Uploads;
+use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{
@@ -52,7 +52,7 @@ use tokio::runtime::Handle;
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Returns the directory in which this console stores files.
-pub(super) fn directory(session: &Session) -> Result<PathBuf, Error> {
+pub(super) fn files_directory(session: &Session) -> Result<PathBuf, Error> {
     session
         .host
         .files_directory()
@@ -67,7 +67,9 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
     work: impl FnOnce(&PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send + 'static,
 ) -> Result<Result<T, PaymentFilesError>, Error> {
     session
-        .query(move |connection| Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory)))))
+        .query_ledger(move |connection| {
+            Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory))))
+        })
         .await
 }
 
@@ -81,12 +83,14 @@ fn page_error(page_error: &PaymentFilesError) -> Error {
         PaymentFilesError::Store(_) | PaymentFilesError::Repeats(_) | PaymentFilesError::Write(_) => {
             Error::bad_request(page_error.to_string())
         }
-        PaymentFilesError::Rejected(status) => Error::bad_request(crate::i18n::rejection(status.name()).1),
+        PaymentFilesError::Rejected(status) => {
+            Error::bad_request(crate::i18n::rejection_field_and_message(status.name()).1)
+        }
     }
 }
 
 /// Returns the counterparty and purpose for each line of a statement.
-pub(super) async fn reasons(
+pub(super) async fn counterparties_and_purposes(
     session: &Session,
     lines: &[StatementLine],
     account: AccountId,
@@ -94,19 +98,22 @@ pub(super) async fn reasons(
     if lines.is_empty() {
         return Ok(Vec::new());
     }
-    let (directory, owned_lines) = (directory(session).ok(), lines.to_vec());
-    let file_purposes = session.query(move |connection| {
+    let (directory, owned_lines) = (files_directory(session).ok(), lines.to_vec());
+    let file_purposes = session.query_ledger(move |connection| {
         let Some(directory) = directory else { return Ok(vec![None; owned_lines.len()]) };
         let mut remittance_texts = PaymentFiles::new(connection, directory).remittance_store();
         let purposes = owned_lines.iter().map(|line| {
-            payment_narrative(remittance_texts.for_line(line), line.transfer.credit_account_id == account)
+            payment_narrative(
+                remittance_texts.texts_for_line(line),
+                line.transfer.credit_account_id == account,
+            )
         });
         Ok(purposes.collect())
     });
     // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
     // detail but is still correct.
     let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
-    let manual_purposes = session.query_customers(move |file| file.purposes(&payments));
+    let manual_purposes = session.query_customers(move |file| file.lookup_payment_purposes(&payments));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
     let (file_purposes, manual_purposes) =
         (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());
@@ -119,7 +126,7 @@ pub(super) async fn reasons(
 }
 
 /// Returns the names of the bank's rule sets, in addition to the default one.
-fn rules(directory: &std::path::Path) -> Vec<(String, String)> {
+fn rule_set_choices(directory: &std::path::Path) -> Vec<(String, String)> {
     let mut names = vec![(String::new(), MessageCatalog::current().staff.default_rules.to_owned())];
     let found = std::fs::read_dir(directory.join("rules")).into_iter().flatten().flatten();
     let mut found: Vec<String> =
@@ -133,49 +140,50 @@ fn rules(directory: &std::path::Path) -> Vec<(String, String)> {
 pub(super) fn load_rules(directory: &std::path::Path, name: &str) -> Result<LoadedRules, FormError> {
     let path = match name {
         "" => directory.join("rules.toml"),
-        name if rules(directory).iter().any(|(rule_name, _)| rule_name == name) => {
+        name if rule_set_choices(directory).iter().any(|(rule_name, _)| rule_name == name) => {
             directory.join("rules").join(format!("{name}.toml"))
         }
-        _ => return Err(FormError::of("rules", MessageCatalog::current().staff.no_such_rules)),
+        _ => return Err(FormError::for_field("rules", MessageCatalog::current().staff.no_such_rules)),
     };
     match std::fs::read(&path) {
         Ok(bytes) => LoadedRules::parse_rules(&bytes)
-            .map_err(|message| FormError::of("rules", format!("{}: {message}", path.display()))),
+            .map_err(|message| FormError::for_field("rules", format!("{}: {message}", path.display()))),
         Err(_) if name.is_empty() => Ok(LoadedRules::default()),
-        Err(error) => Err(FormError::of("rules", format!("{}: {error}", path.display()))),
+        Err(error) => Err(FormError::for_field("rules", format!("{}: {error}", path.display()))),
     }
 }
 
-pub(super) async fn page(session: Session) -> PageResult {
+pub(super) async fn files_page(session: Session) -> PageResult {
     let strings = &session.messages().staff;
-    let entries = session.query(|connection| connection.batches(None)).await?;
+    let entries = session.query_ledger(|connection| connection.batches(None)).await?;
     let mut entries = entries;
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.submitted_at));
     let body = html! {
-        @if session.may(Permission::SubmitFiles) && session.host.files_directory().is_some() { (upload_form(&session)) }
-        div #files data-live { (list(&session, &entries)) }
+        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (upload_form(&session)) }
+        div #files data-live { (render_files_table(&session, &entries)) }
     };
-    Ok(layout::page(&session, strings.files, &body).into_response())
+    Ok(layout::render_page(&session, strings.files, &body).into_response())
 }
 
 pub(super) fn upload_form(session: &Session) -> Markup {
     let strings = &session.messages().staff;
-    let rules = session.host.files_directory().map(|directory| rules(&directory)).unwrap_or_default();
+    let rules =
+        session.host.files_directory().map(|directory| rule_set_choices(&directory)).unwrap_or_default();
     let fields = html! {
         label { span { (strings.file) } input type="file" name="file" required; }
-        @if rules.len() > 1 { (layout::choice(strings.rules, "rules", &rules, "")) }
-        (layout::optional(strings.message_id_fallback, "message_id", "text", ""))
+        @if rules.len() > 1 { (layout::render_select(strings.rules, "rules", &rules, "")) }
+        (layout::render_optional_field(strings.message_id_fallback, "message_id", "text", ""))
         button { (strings.check_file) }
     };
     html! {
         p.quiet { (strings.files_help) }
-        (templates::links(session))
+        (templates::render_template_links(session))
         (layout::form_with_files(session, "/console/files/check", &fields))
     }
 }
 
 /// Renders files as a table.
-pub(super) fn list(session: &Session, entries: &[BatchEntry]) -> Markup {
+pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> Markup {
     let strings = &session.messages().staff;
     let columns = [
         TableColumn::Text(strings.file),
@@ -189,19 +197,19 @@ pub(super) fn list(session: &Session, entries: &[BatchEntry]) -> Markup {
     let row = |entry: &BatchEntry| {
         let (file, progress) = (&entry.file, &entry.progress);
         vec![
-            show::link(&format!("/console/files/{:x}", file.key), &file.message_id),
+            show::render_link(&format!("/console/files/{:x}", file.key), &file.message_id),
             html! { (status_text(strings, entry)) },
             html! { (count(file.items)) },
             html! { (count(progress.taken)) },
             html! { (count(progress.refused)) },
-            html! { (sum(entry)) },
+            html! { (format_file_total(entry)) },
             html! { (file.submitted_by) },
         ]
     };
-    layout::list(&columns, &entries.iter().map(row).collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &entries.iter().map(row).collect::<Vec<_>>())
 }
 
-fn sum(entry: &BatchEntry) -> String {
+fn format_file_total(entry: &BatchEntry) -> String {
     let (file, ledger) = (&entry.file, entry.file.ledger.get());
     // Empty if the caller may not see the sum.
     if ledger == 0 {
@@ -218,7 +226,9 @@ fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
         BatchState::GoesOn | BatchState::Posts | BatchState::Voids => {
             fill!(strings.at_item, position, items)
         }
-        BatchState::Waits => fill!(strings.scheduled_for, next_on = show::date(entry.next_on)),
+        BatchState::Waits => {
+            fill!(strings.scheduled_for, next_on = show::format_business_date(entry.next_on))
+        }
         BatchState::Done => strings.done.to_owned(),
         BatchState::Cancelled => fill!(strings.cancelled_at, position),
     }
@@ -227,7 +237,7 @@ fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
 /// Periodically removes abandoned uploads for as long as the console exists.
 pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
     let (Some(files), Ok(runtime)) = (host.files_directory(), Handle::try_current()) else { return };
-    let (host, uploads) = (Arc::downgrade(host), Uploads::in_dir(&files));
+    let (host, uploads) = (Arc::downgrade(host), UploadDirectory::in_dir(&files));
     runtime.spawn(async move {
         while host.strong_count() > 0 {
             let task_uploads = uploads.clone();
@@ -237,20 +247,28 @@ pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
     });
 }
 
-pub(super) async fn check(posted: PostedForm) -> PageResult {
+pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
-    let directory = directory(session)?;
+    let directory = files_directory(session)?;
     let reject = |error: &FormError| {
-        Ok(rejected(session, strings.file_rejected, "/console/files", error, &upload_form(session)))
+        Ok(render_rejected_form_page(
+            session,
+            strings.file_rejected,
+            "/console/files",
+            error,
+            &upload_form(session),
+        ))
     };
-    let Some(upload) = posted.file("file") else { return reject(&FormError::of("file", strings.no_file)) };
-    let rules = match load_rules(&directory, posted.text("rules")) {
+    let Some(upload) = posted.uploaded_file("file") else {
+        return reject(&FormError::for_field("file", strings.no_file));
+    };
+    let rules = match load_rules(&directory, posted.field_text("rules")) {
         Ok(rules) => rules,
         Err(error) => return reject(&error),
     };
     // Each upload gets a unique name, so that concurrent uploads do not conflict.
-    let (name, id) = (new_id(), posted.text("message_id").to_owned());
-    let (bytes, uploads) = (upload.bytes.clone(), Uploads::in_dir(&directory));
+    let (name, id) = (new_id(), posted.field_text("message_id").to_owned());
+    let (bytes, uploads) = (upload.bytes.clone(), UploadDirectory::in_dir(&directory));
     let checked = with_payment_files(session, directory, move |payment_files| {
         let disk = |error| PaymentFilesError::Store(FileStoreError::Io(uploads.path(name), error));
         let checked = uploads.store(name, &bytes).map_err(disk).and_then(|stored| {
@@ -267,23 +285,24 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
     });
     match checked.await? {
         Ok((check, payees)) => {
-            let payee_check = payee_check::section(session, payees).await;
+            let payee_check = payee_check::render_payee_name_mismatches(session, payees).await;
             let submitted = check_result::SubmitParameters {
                 upload: format!("{name:x}"),
-                rules: posted.text("rules"),
-                message_id: posted.text("message_id"),
+                rules: posted.field_text("rules"),
+                message_id: posted.field_text("message_id"),
             };
-            let body = check_result::page(session, &check, &submitted, &payee_check);
-            Ok(layout::page(session, &fill!(strings.file_of, upload = upload.name), &body).into_response())
+            let body = check_result::render_check_result_page(session, &check, &submitted, &payee_check);
+            Ok(layout::render_page(session, &fill!(strings.file_of, upload = upload.name), &body)
+                .into_response())
         }
-        Err(cause) => reject(&FormError::of("file", cause.to_string())),
+        Err(cause) => reject(&FormError::for_field("file", cause.to_string())),
     }
 }
 
 /// Returns the acting user: the logged-in user or, for an in-process ledger, the name entered in the form.
 pub(super) fn acting_user(posted: &PostedForm) -> String {
     if posted.session.principal.is_empty() {
-        posted.text("by").to_owned()
+        posted.field_text("by").to_owned()
     } else {
         posted.session.principal.clone()
     }
@@ -292,41 +311,41 @@ pub(super) fn acting_user(posted: &PostedForm) -> String {
 /// Renders a name field if no named user is logged in.
 pub(super) fn user_field(session: &Session) -> Markup {
     html! {
-        @if session.principal.is_empty() { (layout::field(session.messages().staff.your_name, "by", "text", "")) }
+        @if session.principal.is_empty() { (layout::render_required_field(session.messages().staff.your_name, "by", "text", "")) }
     }
 }
 
 pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     posted.id()?;
-    let directory = directory(session)?;
+    let directory = files_directory(session)?;
     let reject = |message: String| {
-        Ok(rejected(
+        Ok(render_rejected_form_page(
             session,
             strings.file_rejected,
             "/console/files",
-            &FormError::of("file", message),
+            &FormError::for_field("file", message),
             &upload_form(session),
         ))
     };
     let upload_expired = |_| Error::bad_request(strings.upload_gone);
-    let upload = u128::from_str_radix(posted.text("upload"), 16).map_err(upload_expired)?;
-    let rules = match load_rules(&directory, posted.text("rules")) {
+    let upload = u128::from_str_radix(posted.field_text("upload"), 16).map_err(upload_expired)?;
+    let rules = match load_rules(&directory, posted.field_text("rules")) {
         Ok(rules) => rules,
         Err(error) => return reject(error.message),
     };
-    let (by, id) = (acting_user(&posted), posted.text("message_id").to_owned());
-    let on_repeats = match posted.text("repeats") {
+    let (by, id) = (acting_user(&posted), posted.field_text("message_id").to_owned());
+    let on_repeats = match posted.field_text("repeats") {
         "pay" => DuplicatePolicy::PayAgain,
         "new" => DuplicatePolicy::PayOnlyNew,
         _ => DuplicatePolicy::Hold,
     };
     let drafts = jobs.clone();
-    let uploads = Uploads::in_dir(&directory);
+    let uploads = UploadDirectory::in_dir(&directory);
     let submitted = with_payment_files(session, directory.clone(), move |payment_files| {
         let mut submitted = drafts.lock_submissions();
         if let Some(entry) = submitted.get(upload) {
-            return payment_files.reload(entry).map(Some);
+            return payment_files.reload_entry(entry).map(Some);
         }
         let path = uploads.path(upload);
         if !path.exists() {
@@ -356,13 +375,15 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     let entry = match submitted.await? {
         Ok(Some(entry)) => entry,
         Ok(None) => return Err(Error::bad_request(strings.upload_gone)),
-        Err(PaymentFilesError::Rejected(status)) => return reject(crate::i18n::rejection(status.name()).1),
+        Err(PaymentFilesError::Rejected(status)) => {
+            return reject(crate::i18n::rejection_field_and_message(status.name()).1);
+        }
         Err(cause) => return reject(cause.to_string()),
     };
-    share(session, directory.clone(), entry.clone());
+    spawn_remittance_replication(session, directory.clone(), entry.clone());
     let (key, is_ready) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
     let notice = fill!(strings.submitted, message_id = entry.file.message_id);
-    if is_ready && !session.may(Permission::ReportFiles) {
+    if is_ready && !session.has_permission(Permission::ReportFiles) {
         let notice = format!("{notice} {}", strings.awaits_approver);
         return Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice));
     }
@@ -374,7 +395,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
 
 /// Distributes the payers' remittance texts to all nodes in the background, so that statements include them
 /// on any node.
-fn share(session: &Session, directory: PathBuf, entry: BatchEntry) {
+fn spawn_remittance_replication(session: &Session, directory: PathBuf, entry: BatchEntry) {
     let connection = session.books.clone();
     tokio::task::spawn_blocking(move || {
         let missing = match PaymentFiles::new(&*connection, directory).replicate_texts(&entry) {
@@ -390,14 +411,14 @@ fn share(session: &Session, directory: PathBuf, entry: BatchEntry) {
     });
 }
 
-fn key(text: &str) -> Result<u128, Error> {
+fn parse_file_key(text: &str) -> Result<u128, Error> {
     u128::from_str_radix(text, 16)
         .map_err(|_| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
 }
 
-async fn entry_of(session: &Session, file_param: &str) -> Result<BatchEntry, Error> {
-    let key = key(file_param)?;
-    let found = session.query(move |connection| -> Result<_, ConnectionError> {
+async fn find_file_entry(session: &Session, file_param: &str) -> Result<BatchEntry, Error> {
+    let key = parse_file_key(file_param)?;
+    let found = session.query_ledger(move |connection| -> Result<_, ConnectionError> {
         Ok(connection.batches(None)?.into_iter().find(|entry| entry.file.key == key))
     });
     found.await?.ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
@@ -411,8 +432,8 @@ pub(super) async fn file_page(
     let strings = &session.messages().staff;
     // Read this before querying the ledger, so that a job reported as finished is also finished in the
     // displayed values.
-    let job_state = jobs.file_state(key(&file_param)?);
-    let entry = entry_of(&session, &file_param).await?;
+    let job_state = jobs.file_state(parse_file_key(&file_param)?);
+    let entry = find_file_entry(&session, &file_param).await?;
     let parties = parties_to_approve(&session, &entry).await?;
     let (file, progress) = (&entry.file, &entry.progress);
     let metrics = [
@@ -423,14 +444,14 @@ pub(super) async fn file_page(
             html! { (count(progress.taken)) " " small { (format_percentage(progress.taken.into(), file.items.into())) } },
         ),
         (strings.rejected, html! { (count(progress.refused)) }),
-        (strings.sum, html! { (sum(&entry)) }),
+        (strings.sum, html! { (format_file_total(&entry)) }),
         (strings.moved, html! { (decimal(&format_sum(file, progress.taken_sum))) }),
     ];
     let body = html! {
         div #file data-live {
-            (items(&metrics))
+            (render_key_metrics(&metrics))
             @match &job_state {
-                Some(JobState::Stopped(cause)) => (layout::message(Severity::Error, &html! { p { (strings.was_stopped) " " (cause) } })),
+                Some(JobState::Stopped(cause)) => (layout::render_message(Severity::Error, &html! { p { (strings.was_stopped) " " (cause) } })),
                 Some(JobState::Running) => p.quiet { (strings.in_progress) },
                 None => {},
             }
@@ -442,43 +463,43 @@ pub(super) async fn file_page(
             ", " (super::show::format_timestamp(entry.submitted_at.get()))
         }
         (parties)
-        div #decisions data-live { (decisions(&session, &entry, &file_param, job_state.as_ref())) }
-        @if session.may(Permission::ReadFiles) {
+        div #decisions data-live { (render_decision_forms(&session, &entry, &file_param, job_state.as_ref())) }
+        @if session.has_permission(Permission::ReadFiles) {
             h2 { (strings.item_results) }
             ul {
-                li { (show::link(&format!("/console/files/{file_param}/answer.csv"), strings.results_csv)) }
-                li { (show::link(&format!("/console/files/{file_param}/answer.xml"), strings.results_xml)) }
-                li { (show::link(&format!("/console/files/{file_param}/answer.ndjson"), strings.results_ndjson)) }
+                li { (show::render_link(&format!("/console/files/{file_param}/answer.csv"), strings.results_csv)) }
+                li { (show::render_link(&format!("/console/files/{file_param}/answer.xml"), strings.results_xml)) }
+                li { (show::render_link(&format!("/console/files/{file_param}/answer.ndjson"), strings.results_ndjson)) }
             }
         }
     };
-    Ok(layout::page(&session, &file.message_id, &body).into_response())
+    Ok(layout::render_page(&session, &file.message_id, &body).into_response())
 }
 
 /// Renders a file's payers and payees if it awaits approval.
 async fn parties_to_approve(session: &Session, entry: &BatchEntry) -> Result<Markup, Error> {
     // The file is stored locally, so the ledger does not check read permission for it.
-    if entry.state != BatchState::AwaitsRelease || !session.may(Permission::ReadFiles) {
+    if entry.state != BatchState::AwaitsRelease || !session.has_permission(Permission::ReadFiles) {
         return Ok(html! {});
     }
     let (entry, mut found) = (entry.clone(), None);
-    if let Ok(directory) = directory(session) {
+    if let Ok(directory) = files_directory(session) {
         found = with_payment_files(session, directory, move |files| {
-            Ok((files.parties(&entry)?, files.named_payees(&entry)?))
+            Ok((files.totals_by_party(&entry)?, files.named_payees(&entry)?))
         })
         .await?
         .ok();
     }
     let (found, payees) = found.unzip();
-    let payee_check = payee_check::section(session, payees.unwrap_or_default()).await;
-    Ok(html! { (payee_check) (parties::section(session, found.as_ref())) })
+    let payee_check = payee_check::render_payee_name_mismatches(session, payees.unwrap_or_default()).await;
+    Ok(html! { (payee_check) (parties::render_parties_section(session, found.as_ref())) })
 }
 
 fn name_or_none<'a>(strings: &'a Staff, name: &'a str) -> &'a str {
     if name.is_empty() { strings.system_user } else { name }
 }
 
-fn decisions(
+fn render_decision_forms(
     session: &Session,
     entry: &BatchEntry,
     file_param: &str,
@@ -490,27 +511,28 @@ fn decisions(
     let awaits_approval = entry.state == BatchState::AwaitsRelease;
     let is_open = !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
     html! {
-        @if awaits_approval && session.may(Permission::ReleaseFiles) {
+        @if awaits_approval && session.has_permission(Permission::ReleaseFiles) {
             @if is_own { p { (strings.own_file) } }
-            @else { (layout::form(session, &action("release"), &html! { (user_field(session)) button { (strings.approve_file) } })) }
+            @else { (layout::render_post_form(session, &action("release"), &html! { (user_field(session)) button { (strings.approve_file) } })) }
         }
-        @if is_open && !awaits_approval && job_state != Some(&JobState::Running) && session.may(Permission::ReportFiles) {
-            (layout::form(session, &action("go-on"), &html! { button.plain { (strings.resume) } }))
+        @if is_open && !awaits_approval && job_state != Some(&JobState::Running) && session.has_permission(Permission::ReportFiles) {
+            (layout::render_post_form(session, &action("go-on"), &html! { button.plain { (strings.resume) } }))
         }
-        @if is_open && session.may(Permission::SubmitFiles) {
-            (layout::confirmation(strings.cancel_rest, &layout::form(session, &action("cancel"),
+        @if is_open && session.has_permission(Permission::SubmitFiles) {
+            (layout::render_confirmable_action(strings.cancel_rest, &layout::render_post_form(session, &action("cancel"),
                 &html! { (user_field(session)) button.grave { (strings.cancel_rest) } })))
         }
     }
 }
 
-pub(super) async fn decide(
+pub(super) async fn handle_file_decision(
     Extension(jobs): Extension<BackgroundJobs>,
     Path((file_param, operation)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
-    let (key, by, directory) = (key(&file_param)?, acting_user(&posted), directory(session)?);
+    let (key, by, directory) =
+        (parse_file_key(&file_param)?, acting_user(&posted), files_directory(session)?);
     let (order, notice) = match operation.as_str() {
         "release" => (Some(BatchOrder::Release { key, by }), strings.file_approved),
         "cancel" => (Some(BatchOrder::Cancel { key, by }), strings.file_cancelled),
@@ -520,7 +542,7 @@ pub(super) async fn decide(
     let decided = with_payment_files(session, directory.clone(), move |payment_files| {
         let entry = match &order {
             Some(order) => payment_files.send_command(order)?,
-            None => payment_files.find(key)?,
+            None => payment_files.find_by_key(key)?,
         };
         let is_local = payment_files.is_stored_locally(&entry);
         Ok((entry, is_local))
@@ -543,14 +565,14 @@ pub(super) async fn status_report(
     Path((file_param, name)): Path<(String, String)>,
 ) -> PageResult {
     // The file is stored locally, so the ledger does not check read permission for it.
-    if !session.may(Permission::ReadFiles)
+    if !session.has_permission(Permission::ReadFiles)
         && let Ok(principal) = session.principal.parse()
     {
         return Err(Error::forbidden(
             AccessDenial::MissingRole { principal, operation: Operation::ReadFiles }.to_string(),
         ));
     }
-    let entry = entry_of(&session, &file_param).await?;
+    let entry = find_file_entry(&session, &file_param).await?;
     let (form, kind) = match name.as_str() {
         "answer.csv" => (ReportFormat::Csv, "text/csv; charset=utf-8"),
         "answer.ndjson" => (ReportFormat::Ndjson, "application/x-ndjson"),
@@ -558,8 +580,8 @@ pub(super) async fn status_report(
         _ => return Err(Error::no_page()),
     };
     let file = format_id(entry.file.key);
-    let written = with_payment_files(&session, directory(&session)?, move |payment_files| {
-        payment_files.report(&entry, form)
+    let written = with_payment_files(&session, files_directory(&session)?, move |payment_files| {
+        payment_files.render_report(&entry, form)
     })
     .await?;
     let bytes = written.map_err(|cause| page_error(&cause))?;

@@ -2,7 +2,7 @@
 
 use super::show;
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, fill, rejection};
+use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
 use crate::layout::{self, Severity};
 use crate::posted::PostedForm;
 use crate::session::Session;
@@ -28,7 +28,7 @@ pub(super) struct FormError {
 }
 
 impl FormError {
-    pub(super) fn of(field: &str, message: impl Into<String>) -> Self {
+    pub(super) fn for_field(field: &str, message: impl Into<String>) -> Self {
         Self { field: field.to_owned(), message: message.into() }
     }
 }
@@ -72,7 +72,7 @@ pub(super) async fn run_action<T: Send + 'static>(
     session: &Session,
     work: impl FnOnce(&dyn Connection) -> Result<T, ActionError> + Send + 'static,
 ) -> Result<Result<T, FormError>, Error> {
-    let result = session.query(move |connection| match work(connection) {
+    let result = session.query_ledger(move |connection| match work(connection) {
         Ok(result) => Ok(Ok(result)),
         Err(ActionError::FormError(error)) => Ok(Err(error)),
         Err(ActionError::Ledger(error)) => Err(error),
@@ -86,7 +86,7 @@ pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, F
     if outcome.is_done() {
         return Ok(outcome);
     }
-    let (field, message) = rejection(&outcome.status);
+    let (field, message) = rejection_field_and_message(&outcome.status);
     Err(FormError { field: field.to_owned(), message })
 }
 
@@ -101,37 +101,38 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
 
 /// Parses an id field, such as an account or a loan.
 pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
-    show::read(posted.text(field))
-        .map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_id))
+    show::read(posted.field_text(field))
+        .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
 }
 
 /// Parses a positive amount as entered by a user into minor units.
-pub(super) fn amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormError> {
+pub(super) fn parse_positive_amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormError> {
     let strings = &MessageCatalog::current().staff;
     match parse_grouped_amount(text, ledger) {
-        Some(0) => Err(FormError::of(field, strings.zero_amount)),
+        Some(0) => Err(FormError::for_field(field, strings.zero_amount)),
         Some(minor) => Ok(minor),
         None => {
             let message =
                 fill!(strings.invalid_amount, currency = currency(ledger), example = example_amount(ledger));
-            Err(FormError::of(field, message))
+            Err(FormError::for_field(field, message))
         }
     }
 }
 
 /// Parses a date. Returns `None` if the field is empty.
-pub(super) fn day(text: &str, field: &str) -> Result<Option<Day>, FormError> {
+pub(super) fn parse_optional_date(text: &str, field: &str) -> Result<Option<Day>, FormError> {
     if text.is_empty() {
         return Ok(None);
     }
     Day::parse(text)
         .map(Some)
-        .ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
+        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_date))
 }
 
 /// Parses a date that must be given.
 pub(super) fn required_day(text: &str, field: &str) -> Result<Day, FormError> {
-    day(text, field)?.ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
+    parse_optional_date(text, field)?
+        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_date))
 }
 
 /// The input type of a field.
@@ -158,13 +159,13 @@ pub(super) struct FormInput<'a> {
 }
 
 impl<'a> FormInput<'a> {
-    pub(super) fn resubmitted(posted: &'a PostedForm, error: &'a FormError) -> Self {
+    pub(super) fn from_rejected_form(posted: &'a PostedForm, error: &'a FormError) -> Self {
         Self { rejected: Some((posted, error)) }
     }
 
     /// Returns the submitted value of a field, or its initial value.
-    pub(super) fn text(&self, name: &str, initial: &'a str) -> &'a str {
-        self.rejected.map_or(initial, |(posted, _)| posted.text(name))
+    pub(super) fn submitted_or_initial(&self, name: &str, initial: &'a str) -> &'a str {
+        self.rejected.map_or(initial, |(posted, _)| posted.field_text(name))
     }
 
     /// Returns the reason why a field was rejected.
@@ -173,23 +174,35 @@ impl<'a> FormInput<'a> {
     }
 
     /// Renders a required field.
-    pub(super) fn field(&self, label: &str, name: &str, kind: FieldKind, initial: &str) -> Markup {
-        self.input((label, name), kind, initial, true)
+    pub(super) fn render_required_field(
+        &self,
+        label: &str,
+        name: &str,
+        kind: FieldKind,
+        initial: &str,
+    ) -> Markup {
+        self.render_input((label, name), kind, initial, true)
     }
 
     /// Renders an optional field.
-    pub(super) fn optional(&self, label: &str, name: &str, kind: FieldKind, initial: &str) -> Markup {
-        self.input((label, name), kind, initial, false)
+    pub(super) fn render_optional_field(
+        &self,
+        label: &str,
+        name: &str,
+        kind: FieldKind,
+        initial: &str,
+    ) -> Markup {
+        self.render_input((label, name), kind, initial, false)
     }
 
-    fn input(
+    fn render_input(
         &self,
         (label, name): (&str, &str),
         kind: FieldKind,
         initial: &str,
         is_required: bool,
     ) -> Markup {
-        let value = self.rejected.map_or(initial, |(posted, _)| posted.text(name));
+        let value = self.rejected.map_or(initial, |(posted, _)| posted.field_text(name));
         let mode = match kind {
             FieldKind::Text | FieldKind::Id | FieldKind::Date => None,
             FieldKind::Amount(_) | FieldKind::Sum | FieldKind::Decimal => Some("decimal"),
@@ -217,16 +230,16 @@ impl<'a> FormInput<'a> {
     }
 
     /// Renders a selection from (value, label) pairs.
-    pub(super) fn choice(
+    pub(super) fn render_select(
         &self,
         label: &str,
         name: &str,
         choices: &[(String, String)],
         initial: &str,
     ) -> Markup {
-        let chosen = self.rejected.map_or(initial, |(posted, _)| posted.text(name));
+        let chosen = self.rejected.map_or(initial, |(posted, _)| posted.field_text(name));
         html! {
-            (layout::choice(label, name, choices, chosen))
+            (layout::render_select(label, name, choices, chosen))
             @if let Some(error) = self.error_for(name) { small.bad-word { (error) } }
         }
     }
@@ -245,24 +258,24 @@ pub(super) fn confirm_first(
     let strings = &posted.session.messages().people;
     let body = html! {
         (summary)
-        (layout::message(Severity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
+        (layout::render_message(Severity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
         form method="post" action=(action) {
             @for (name, value) in posted.raw_fields() { input type="hidden" name=(name) value=(value); }
             input type="hidden" name="sure" value="yes";
             button { (strings.confirm_yes) }
         }
-        p { (show::link(back, strings.confirm_no)) }
+        p { (show::render_link(back, strings.confirm_no)) }
     };
-    Some(layout::page(&posted.session, strings.confirm_title, &body).into_response())
+    Some(layout::render_page(&posted.session, strings.confirm_title, &body).into_response())
 }
 
 /// Returns whether the user has confirmed the warnings.
 pub(super) fn is_confirmed(posted: &PostedForm) -> bool {
-    posted.text("sure") == "yes"
+    posted.field_text("sure") == "yes"
 }
 
 /// Renders the page for a rejected form: the reason, and the form again with its input.
-pub(super) fn rejected(
+pub(super) fn render_rejected_form_page(
     session: &Session,
     title: &str,
     back: &str,
@@ -271,9 +284,9 @@ pub(super) fn rejected(
 ) -> Response {
     let strings = &session.messages().staff;
     let body = html! {
-        (layout::message(Severity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))
+        (layout::render_message(Severity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))
         (form)
-        p { (show::link(back, strings.back)) }
+        p { (show::render_link(back, strings.back)) }
     };
-    (StatusCode::UNPROCESSABLE_ENTITY, layout::page(session, title, &body)).into_response()
+    (StatusCode::UNPROCESSABLE_ENTITY, layout::render_page(session, title, &body)).into_response()
 }

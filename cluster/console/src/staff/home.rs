@@ -3,13 +3,13 @@
 use super::forms::{FieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
 use super::{files, period, portfolio};
-use crate::components::toolbar;
+use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::BankJob;
-use crate::layout::{self, Severity, TableColumn, items, list, message};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_message, render_stacking_table};
 use crate::session::Session;
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use axum::response::{IntoResponse, Redirect};
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_access::role::Permission;
@@ -31,29 +31,33 @@ const RECENT_FILES_MAX: usize = 10;
 /// The maximum number of loans listed individually.
 const LISTED_LOANS_MAX: usize = 50;
 
-pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult {
     let labels = session.messages();
-    let Some(job) = BankJob::select(&session, query_param(&query, "as")) else {
-        return Ok(layout::page(&session, labels.frame.home, &crate::operators::overview(&session).await?)
-            .into_response());
+    let Some(job) = BankJob::requested_or_default(&session, query_param(&query, "as")) else {
+        return Ok(layout::render_page(
+            &session,
+            labels.frame.home,
+            &crate::operators::render_overview(&session).await?,
+        )
+        .into_response());
     };
     let redirect = |page: &str| Ok(Redirect::to(page).into_response());
     let body = match job {
         BankJob::Auditor => return redirect("/console/audit"),
         BankJob::Supervisor => return redirect("/console/portfolio"),
-        BankJob::Operator => crate::operators::overview(&session).await?,
-        BankJob::Teller => teller(&session).await?,
-        BankJob::CreditOfficer => credit(&session).await?,
-        BankJob::Accountant => accounts(&session).await?,
+        BankJob::Operator => crate::operators::render_overview(&session).await?,
+        BankJob::Teller => render_teller_home(&session).await?,
+        BankJob::CreditOfficer => render_credit_home(&session).await?,
+        BankJob::Accountant => render_accounting_home(&session).await?,
         BankJob::Files => payment_files(&session).await?,
     };
-    let body = html! { (BankJob::switcher(&session, job)) (body) };
-    Ok(layout::page(&session, labels.frame.home, &body).into_response())
+    let body = html! { (BankJob::render_switcher(&session, job)) (body) };
+    Ok(layout::render_page(&session, labels.frame.home, &body).into_response())
 }
 
 /// Returns the pending proposals that the current user may approve.
 async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Error> {
-    let Some(client) = session.cluster.as_ref().filter(|_| session.may(Permission::View)) else {
+    let Some(client) = session.cluster.as_ref().filter(|_| session.has_permission(Permission::View)) else {
         return Ok(Vec::new());
     };
     let json_error = |error: serde_json::Error| Error::unreachable(error.to_string());
@@ -75,7 +79,7 @@ fn pending_approvals(session: &Session, proposals: &[ProposalView], files: usize
         @if proposals.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
         ul {
             @for view in proposals {
-                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::with_names(&view.proposal.text)) } }
+                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::message_with_customer_names(&view.proposal.text)) } }
             }
             @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
         }
@@ -86,32 +90,36 @@ fn awaits_approval(entry: &BatchEntry) -> bool {
     entry.state == BatchState::AwaitsRelease
 }
 
-async fn teller(session: &Session) -> Result<Markup, Error> {
+async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
     let pending = approvable_proposals(session).await?;
-    let may_approve = session.may(Permission::ReleaseFiles);
-    let files =
-        if may_approve { session.query(|connection| connection.batches(None)).await? } else { Vec::new() };
+    let may_approve = session.has_permission(Permission::ReleaseFiles);
+    let files = if may_approve {
+        session.query_ledger(|connection| connection.batches(None)).await?
+    } else {
+        Vec::new()
+    };
     let files = files.iter().filter(|entry| awaits_approval(entry)).count();
     let recent_customers = session.recent_customers.for_user(&session.principal);
     let open_account_form = super::opening_form::open_form(session, None, FormInput::default()).await;
     Ok(html! {
         form.first role="search" method="get" action="/console/search" {
-            (FormInput::default().field(labels.find_customer, "q", FieldKind::Text, ""))
+            (FormInput::default().render_required_field(labels.find_customer, "q", FieldKind::Text, ""))
             button.plain { (session.messages().frame.search) }
         }
         (pending_approvals(session, &pending, files))
         h2 { (labels.recently_viewed) }
         @if recent_customers.is_empty() { p.quiet { (labels.none_viewed) } }
-        ul.people { @for customer in recent_customers { li { (show::customer(customer)) } } }
+        ul.people { @for customer in recent_customers { li { (show::customer_link(customer)) } } }
         (open_account_form)
     })
 }
 
-async fn credit(session: &Session) -> Result<Markup, Error> {
+async fn render_credit_home(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
     let pending = approvable_proposals(session).await?;
-    let (overdue, applications) = (portfolio::late(session).await?, applications(session).await);
+    let (overdue, applications) =
+        (portfolio::render_overdue_counts(session).await?, referred_applications(session).await);
     let watch_list_section = watch_list_section(session).await?;
     Ok(html! {
         (pending_approvals(session, &pending, 0))
@@ -119,7 +127,7 @@ async fn credit(session: &Session) -> Result<Markup, Error> {
         h2 { (labels.overdue_loans) }
         (overdue)
         (watch_list_section)
-        (toolbar(&[
+        (render_toolbar(&[
             ("/console/collections".to_owned(), session.messages().collections.open_work_list),
             ("/console/customers".to_owned(), labels.disburse_for_customer),
             ("/console/schedule".to_owned(), session.messages().staff.calculator),
@@ -129,8 +137,9 @@ async fn credit(session: &Session) -> Result<Markup, Error> {
 
 /// Returns the applications that a model referred for manual review. Nodes of an earlier release do not
 /// report them.
-async fn applications(session: &Session) -> Vec<DecisionResponse> {
-    let found = session.query(|connection| connection.run_report(report_query::ReferredDecisions(()))).await;
+async fn referred_applications(session: &Session) -> Vec<DecisionResponse> {
+    let found =
+        session.query_ledger(|connection| connection.run_report(report_query::ReferredDecisions(()))).await;
     let mut found: Vec<DecisionResponse> = found.unwrap_or_default().into_iter().flatten().collect();
     found.sort_by_key(|decision| Reverse(decision.timestamp));
     found
@@ -142,11 +151,11 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
     let row = |decision: &DecisionResponse| {
         let account = parse_id(&decision.account_id).unwrap_or_default();
         vec![
-            show::customer(customer_of(account)),
-            show::day(decision.decided_on.as_deref().unwrap_or_default()),
+            show::customer_link(customer_of(account)),
+            show::render_date_cell(decision.decided_on.as_deref().unwrap_or_default()),
         ]
     };
-    list(&columns, &applications.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &applications.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
@@ -166,7 +175,7 @@ fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, Co
 
 async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     let (labels, staff) = (&session.messages().people, &session.messages().staff);
-    let sum = session.sum("loan watch list", Freshness::UntilChanged, watch_list).await?;
+    let sum = session.cached_aggregate("loan watch list", FreshnessPolicy::UntilChanged, watch_list).await?;
     let columns = [
         TableColumn::Text(staff.loan),
         TableColumn::Text(staff.account),
@@ -176,59 +185,60 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     ];
     let row = |(ledger, loan): &(u32, LoanSummary)| {
         vec![
-            show::loan(parse_id(&loan.id).unwrap_or_default()),
-            show::account(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
-            show::status(&loan.class),
-            show::arrears(loan.days_past_due),
+            show::loan_link(parse_id(&loan.id).unwrap_or_default()),
+            show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
+            show::status_badge(&loan.class),
+            show::arrears_badge(loan.days_past_due),
             html! { (money(*ledger, loan.overdue.0)) },
         ]
     };
     Ok(show::cached_aggregate("watched", &sum, |loans| {
         html! { @if !loans.is_empty() {
             h2 { (labels.watch_list) }
-            (list(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
+            (render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
         } }
     }))
 }
 
-async fn accounts(session: &Session) -> Result<Markup, Error> {
+async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
     let (labels, staff) = (&session.messages().people, &session.messages().staff);
-    let day = session.query(|connection| connection.day_end_status()).await?;
-    let format_date =
-        |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::date)) };
+    let day = session.query_ledger(|connection| connection.day_end_status()).await?;
+    let format_date = |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::format_business_date)) };
     let dates = [
         (staff.business_date, format_date(day.business_date)),
         (staff.closed_through, format_date(day.last_closed.map(|(date, _)| date))),
     ];
     let sum = session
-        .sum("trial balance None", Freshness::UntilChanged, |connection| connection.trial_balance(None))
+        .cached_aggregate("trial balance None", FreshnessPolicy::UntilChanged, |connection| {
+            connection.trial_balance(None)
+        })
         .await?;
     Ok(html! {
-        (items(&dates))
+        (render_key_metrics(&dates))
         (show::cached_aggregate("sums", &sum, |lines| {
             let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
             let (tone, summary) = if is_balanced { (Severity::Success, staff.balanced) } else { (Severity::Error, staff.not_balanced) };
-            message(tone, &html! { p { (summary) " " (show::link("/console/trial-balance", staff.trial_balance)) } })
+            render_message(tone, &html! { p { (summary) " " (show::render_link("/console/trial-balance", staff.trial_balance)) } })
         }))
-        @if session.may(Permission::RunNodes) { p { (show::link("/console/day-end", labels.close_the_day)) } }
-        (period::form(session, day.business_date, FormInput::default()))
+        @if session.has_permission(Permission::RunNodes) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
+        (period::render_close_month_form(session, day.business_date, FormInput::default()))
     })
 }
 
 async fn payment_files(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
-    let mut entries = session.query(|connection| connection.batches(None)).await?;
+    let mut entries = session.query_ledger(|connection| connection.batches(None)).await?;
     entries.sort_by_key(|entry| Reverse(entry.submitted_at));
     let (pending, others): (Vec<BatchEntry>, Vec<BatchEntry>) =
         entries.into_iter().partition(awaits_approval);
     let others: Vec<BatchEntry> = others.into_iter().take(RECENT_FILES_MAX).collect();
     Ok(html! {
-        @if session.may(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::upload_form(session)) }
+        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::upload_form(session)) }
         div #files data-live {
             h2 { (labels.files_to_approve) }
-            @if pending.is_empty() { p.quiet { (labels.nothing_pending) } } @else { (files::list(session, &pending)) }
+            @if pending.is_empty() { p.quiet { (labels.nothing_pending) } } @else { (files::render_files_table(session, &pending)) }
             h2 { (labels.latest_files) }
-            (files::list(session, &others))
+            (files::render_files_table(session, &others))
         }
     })
 }

@@ -2,9 +2,9 @@
 
 use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    render_rejected_form_page, run_action,
 };
-use super::products::{self, Product};
+use super::products::{self, ProductChoice};
 use super::show::{self, path_id};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
@@ -23,7 +23,7 @@ use fen_workflows::{customer, files, first_day, input};
 use maud::{Markup, html};
 
 /// The borrower's accounts as (id, label) pairs, and the products.
-type Choices<'a> = (&'a [(String, String)], &'a [Product]);
+type DisbursementChoices<'a> = (&'a [(String, String)], &'a [ProductChoice]);
 
 /// The maximum number of products in a selection list. With more, the user enters the id.
 const CHOICES_MAX: usize = 50;
@@ -38,20 +38,20 @@ pub(super) fn account_choices(accounts: &[Account]) -> Vec<(String, String)> {
 }
 
 /// Renders the disbursement form.
-pub(super) fn form(
+pub(super) fn render_disbursement_form(
     session: &Session,
     action: &str,
-    (accounts, products): Choices<'_>,
+    (accounts, products): DisbursementChoices<'_>,
     input: FormInput<'_>,
 ) -> Markup {
     let strings = &session.messages().staff;
     let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
-    let chosen = input.text("product", initial);
+    let chosen = input.submitted_or_initial("product", initial);
     let is_listed = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
     let rate_bases =
         [("year".to_owned(), strings.a_year.to_owned()), ("day".to_owned(), strings.a_day.to_owned())];
     let fields = html! {
-        (input.choice(strings.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
+        (input.render_select(strings.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
         label { span { (strings.product) }
             @if is_listed && (1..=CHOICES_MAX).contains(&products.len()) {
                 select name="product" required {
@@ -67,17 +67,17 @@ pub(super) fn form(
                 }
             }
         }
-        (input.field(strings.amount, "amount", FieldKind::Sum, ""))
-        (input.optional(strings.rate_percent, "rate", FieldKind::Decimal, ""))
-        (input.choice(strings.rate_per, "rate_per", &rate_bases, "year"))
-        (input.optional(strings.periods, "periods", FieldKind::Count, ""))
-        (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+        (input.render_required_field(strings.amount, "amount", FieldKind::Sum, ""))
+        (input.render_optional_field(strings.rate_percent, "rate", FieldKind::Decimal, ""))
+        (input.render_select(strings.rate_per, "rate_per", &rate_bases, "year"))
+        (input.render_optional_field(strings.periods, "periods", FieldKind::Count, ""))
+        (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
         button { (strings.disburse) }
     };
     html! {
         h2 { (strings.disburse_loan) }
         p.quiet { (strings.disburse_help) }
-        (layout::form(session, action, &fields))
+        (layout::render_post_form(session, action, &fields))
     }
 }
 
@@ -96,16 +96,17 @@ struct DisbursementRequest {
 impl DisbursementRequest {
     fn parse(posted: &PostedForm) -> Result<Self, FormError> {
         let strings = &MessageCatalog::current().staff;
-        let optional = |field: &str| Some(posted.text(field).to_owned()).filter(|text| !text.is_empty());
+        let optional =
+            |field: &str| Some(posted.field_text(field).to_owned()).filter(|text| !text.is_empty());
         let periods = optional("periods").map(|periods| periods.parse::<u16>()).transpose();
-        let periods = periods.map_err(|_| FormError::of("periods", strings.invalid_count))?;
-        let on = forms::day(posted.text("on"), "on")?;
-        let is_daily = posted.text("rate_per") == "day";
+        let periods = periods.map_err(|_| FormError::for_field("periods", strings.invalid_count))?;
+        let on = forms::parse_optional_date(posted.field_text("on"), "on")?;
+        let is_daily = posted.field_text("rate_per") == "day";
         Ok(Self {
             event: posted.id().unwrap_or_default(),
             account: forms::id(posted, "account")?,
             product: forms::id(posted, "product")?,
-            amount: posted.text("amount").to_owned(),
+            amount: posted.field_text("amount").to_owned(),
             on,
             annual_rate: optional("rate").filter(|_| !is_daily),
             daily_rate: optional("rate").filter(|_| is_daily),
@@ -117,22 +118,22 @@ impl DisbursementRequest {
     fn send(&self, connection: &dyn Connection) -> Result<(u128, String), ActionError> {
         let strings = &MessageCatalog::current().staff;
         if connection.day_end_status()?.business_date.is_none() {
-            let first_date = self.on.ok_or_else(|| FormError::of("on", strings.no_day_yet))?;
+            let first_date = self.on.ok_or_else(|| FormError::for_field("on", strings.no_day_yet))?;
             // The date of the first loan permanently sets the initial business date.
             if let Some(warning) = first_day::implausible_first_date_reason(
                 first_date,
                 files::now(&PaymentFileRules::default()).0,
             ) {
-                return Err(FormError::of("on", String::from(warning)).into());
+                return Err(FormError::for_field("on", String::from(warning)).into());
             }
         }
         let account = connection.account(AccountId::new(self.account))?;
         let account = account.ok_or_else(|| {
-            FormError::of("account", fill!(strings.no_account, account = format_id(self.account)))
+            FormError::for_field("account", fill!(strings.no_account, account = format_id(self.account)))
         })?;
         let ledger = account.ledger.get();
-        let minor = forms::amount(&self.amount, "amount", ledger)?;
-        let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
+        let minor = forms::parse_positive_amount(&self.amount, "amount", ledger)?;
+        let rate = input::parse_interest_rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
         let action = input::disbursement_action(self.product, self.account, minor, rate, self.periods);
         let free_id = loan_number_in_slot(connection, account.id, self.event)?;
         let disburse = |loan: u128| submit_loan_event(connection, self.event, loan, self.on, action.clone());
@@ -145,7 +146,7 @@ impl DisbursementRequest {
             (loan, outcome) = (other, disburse(other)?);
         }
         let outcome = check_outcome(outcome)?;
-        let price = connection.loan(loan)?.map(|loan| show::price(&loan));
+        let price = connection.loan(loan)?.map(|loan| show::format_loan_price(&loan));
         let sum = show::money(ledger, minor);
         let message = fill!(
             strings.disbursed,
@@ -157,7 +158,7 @@ impl DisbursementRequest {
     }
 }
 
-pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     posted.id()?;
     let customer = customer::customer_number(path_id(&customer_param)?);
@@ -174,13 +175,15 @@ pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedF
             if ["annual_rate", "daily_rate"].contains(&error.field.as_str()) {
                 "rate".clone_into(&mut error.field);
             }
-            let accounts = session.query(move |connection| customer::accounts(connection, customer)).await?;
+            let accounts = session
+                .query_ledger(move |connection| customer::customer_accounts(connection, customer))
+                .await?;
             let accounts = account_choices(&accounts);
-            let products = products::cached(session).await;
+            let products = products::cached_product_choices(session).await;
             let action = format!("/console/customers/{customer}/loans");
-            let input = FormInput::resubmitted(&posted, &error);
-            let form = form(session, &action, (&accounts, &products), input);
-            Ok(rejected(
+            let input = FormInput::from_rejected_form(&posted, &error);
+            let form = render_disbursement_form(session, &action, (&accounts, &products), input);
+            Ok(render_rejected_form_page(
                 session,
                 strings.disburse_loan,
                 &format!("/console/customers/{customer}"),

@@ -7,10 +7,10 @@ use super::loan_view::{LoanWithCurrency, load_loan, next_due};
 use super::microfinance;
 use super::show::{self, path_id};
 use crate::charts::{self, Chart, Series};
-use crate::components::{Tone, badge, facts};
+use crate::components::{StatusTone, render_badge, render_labelled_values};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, TableColumn, items, table};
+use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -43,7 +43,7 @@ struct LoanPageEvent {
 }
 
 /// Groups postings into events, in order.
-fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
+fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
     let mut events: Vec<LoanPageEvent> = Vec::new();
     for posting in postings {
         let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
@@ -61,7 +61,7 @@ fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
 
 impl LoanPageEvent {
     /// Returns the amount that moved between a customer and the bank, in either direction.
-    fn paid(&self) -> u128 {
+    fn paid_amount(&self) -> u128 {
         let is_control = |account| fen_ledger::control_role(account).is_some();
         let is_paid = |posting: &&Transfer| {
             is_control(posting.debit_account_id) != is_control(posting.credit_account_id)
@@ -70,19 +70,23 @@ impl LoanPageEvent {
     }
 }
 
-pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> PageResult {
+pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let started = Instant::now();
     let strings = &session.messages().staff;
     let number = path_id(&loan_param)?;
-    let found = session.query(move |connection| {
+    let found = session.query_ledger(move |connection| {
         let Some(view) = load_loan(connection, number)? else { return Ok(None) };
-        let events = events(connection.loan_postings(number, Direction::OldestFirst, POSTINGS_MAX)?);
+        let events = group_postings_into_events(connection.loan_postings(
+            number,
+            Direction::OldestFirst,
+            POSTINGS_MAX,
+        )?);
         let moved = connection.moved(number, events.iter().map(|event| event.id).collect())?;
         Ok(Some((view, events, moved)))
     });
     let Some((view, events, moved)) = found.await? else {
         let found = session
-            .query(move |connection| fen_workflows::takings::find_takings_loan(connection, number))
+            .query_ledger(move |connection| fen_workflows::takings::find_takings_loan(connection, number))
             .await?;
         let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
         return Ok(microfinance::takings_page(&session, &loan).into_response());
@@ -98,22 +102,23 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(names, _)| names.as_slice());
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");
     let body = html! {
-        (head(strings, &view))
-        (loan_actions::forms(&session, &view))
+        (render_loan_summary(strings, &view))
+        (loan_actions::render_loan_forms(&session, &view))
         (principal_chart(strings, &view, &events))
         h2 { (strings.instalments) }
-        (instalments(strings, &view))
-        (documents::links(&files(&session, &view, &loan_param)))
+        (render_instalments(strings, &view))
+        (documents::render_document_links(&document_links(&session, &view, &loan_param)))
         h2 { (strings.events) }
         div #events data-live=[refresh] {
-            (timeline(&session, &view, &events, (&moved, requesters)))
+            (render_event_timeline(&session, &view, &events, (&moved, requesters)))
         }
     };
-    Ok(layout::page(&session, &format!("{} {}", strings.loan, format_id(number)), &body).into_response())
+    Ok(layout::render_page(&session, &format!("{} {}", strings.loan, format_id(number)), &body)
+        .into_response())
 }
 
 /// Returns the links to a loan's printable documents.
-fn files(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String, &'static str)> {
+fn document_links(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String, &'static str)> {
     let (strings, is_late) = (&session.messages().people, view.loan.overdue.total().0 > 0);
     let has_schedule = view.loan.given_up_on.is_none();
     let all = [
@@ -126,7 +131,7 @@ fn files(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String,
 }
 
 /// Renders the loan's status, its key figures and its terms.
-fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
+fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
     let amount = |sum: MinorUnits| html! { (money(*ledger, sum.0)) };
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
@@ -145,10 +150,13 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let percent = |rate: Option<&str>| html! { @if let Some(rate) = rate { (rate) " %" } };
     let servicing = &MessageCatalog::current().servicing;
     let terms = [
-        (strings.account, show::account(AccountId::new(parse_id(&loan.account_id).unwrap_or_default()))),
-        (strings.product, show::product(&loan.product_id)),
-        (strings.rate, html! { (show::price(loan)) }),
-        (strings.as_of, show::day(&loan.as_of)),
+        (
+            strings.account,
+            show::account_with_holder(AccountId::new(parse_id(&loan.account_id).unwrap_or_default())),
+        ),
+        (strings.product, show::product_link(&loan.product_id)),
+        (strings.rate, html! { (show::format_loan_price(loan)) }),
+        (strings.as_of, show::render_date_cell(&loan.as_of)),
         (strings.drawn, amount(loan.drawn)),
         (strings.paid_so_far, amount(loan.paid.total())),
         (strings.interest_owed, amount(owed.interest)),
@@ -166,26 +174,26 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     html! {
         p.badges {
             (show::loan_status(loan)) " "
-            @if loan.state != "active" && loan.days_past_due > 0 { (show::arrears(loan.days_past_due)) " " }
-            @if loan.class != "normal" { (show::status(&loan.class)) " " }
-            (badge(Tone::Neutral, &fill!(strings.credit_stage, stage = loan.stage)))
-            @if loan.non_accrual { " " (badge(Tone::Neutral, strings.non_accrual)) }
+            @if loan.state != "active" && loan.days_past_due > 0 { (show::arrears_badge(loan.days_past_due)) " " }
+            @if loan.class != "normal" { (show::status_badge(&loan.class)) " " }
+            (render_badge(StatusTone::Neutral, &fill!(strings.credit_stage, stage = loan.stage)))
+            @if loan.non_accrual { " " (render_badge(StatusTone::Neutral, strings.non_accrual)) }
         }
-        (items(&metrics))
-        (facts(&terms))
+        (render_key_metrics(&metrics))
+        (render_labelled_values(&terms))
     }
 }
 
 /// Renders the outstanding principal: actual values up to today, then scheduled ones.
 fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageEvent]) -> Markup {
     let ledger = view.ledger;
-    let points = owed(&view.loan, events);
+    let points = daily_outstanding_principal(&view.loan, events);
     if points.len() < 2 {
         return html! {};
     }
     let (labels, values): (Vec<String>, Vec<i128>) = at_equal_intervals(&points).into_iter().unzip();
     let series = [Series { name: strings.principal_owed.to_owned(), values }];
-    charts::line(&Chart {
+    charts::render_line_chart(&Chart {
         title: &fill!(strings.owed_over_time, as_of = view.loan.as_of),
         labels: &labels,
         series: &series,
@@ -212,7 +220,7 @@ fn at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)> {
 
 /// Returns the outstanding principal at the end of each day. Co-lenders' shares are not in the loan's own
 /// postings, so for such loans the series starts today.
-fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
+fn daily_outstanding_principal(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
     let mut days: BTreeMap<String, i128> = BTreeMap::new();
     for posting in events.iter().flat_map(|event| &event.postings) {
         let day = explicit_value_date(posting).map_or_else(String::new, |day| day.to_string());
@@ -257,7 +265,7 @@ fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
 /// A function that selects one amount of an instalment.
 type InstalmentSum = fn(&InstalmentView) -> MinorUnits;
 
-fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
+fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
     // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
     // column only if some row is non-zero.
@@ -287,23 +295,23 @@ fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let row = |row: &InstalmentView| {
         let open = row.outstanding.total().0;
         let status = if open == 0 {
-            badge(
-                if row.paid_late.total().0 > 0 { Tone::Neutral } else { Tone::Good },
+            render_badge(
+                if row.paid_late.total().0 > 0 { StatusTone::Neutral } else { StatusTone::Good },
                 when_paid(strings, row),
             )
         } else if row.due_on < loan.as_of {
-            badge(Tone::Bad, strings.past_due)
+            render_badge(StatusTone::Bad, strings.past_due)
         } else {
             html! {}
         };
         let due = html! {
-            (show::day(&row.due_on)) " " (status)
+            (show::render_date_cell(&row.due_on)) " " (status)
             @if row.kind != "instalment" { " " (show::display_term(&row.kind)) }
         };
         let head = [html! { (row.n) }, due];
         head.into_iter().chain(sums.iter().map(|sum| html! { (money(*ledger, sum(row).0)) })).collect()
     };
-    table(&columns, &loan.instalments.iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &loan.instalments.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Returns the label for a settled instalment: paid on time, early or late.
@@ -317,7 +325,7 @@ fn when_paid(strings: &Staff, row: &InstalmentView) -> &'static str {
     }
 }
 
-fn timeline(
+fn render_event_timeline(
     session: &Session,
     view: &LoanWithCurrency,
     events: &[LoanPageEvent],
@@ -335,38 +343,38 @@ fn timeline(
     ];
     let rows = events.iter().enumerate().rev().map(|(index, event)| {
         let written_off = moved.amounts.get(index).copied().flatten();
-        let amount = Some(event.paid()).filter(|paid| *paid > 0).or(written_off);
+        let amount = Some(event.paid_amount()).filter(|paid| *paid > 0).or(written_off);
         let amount = amount.map(|minor| money(view.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
         // A reversal without an explicit id gets the bitwise complement of the event's id.
         let is_reversed = exists(build_loan_event_reversal(event.id).0) || exists(!event.id);
         let is_reversible = event.postings.first().is_some_and(is_first_posting_of_loan_event) && event.name != "reversed";
         vec![
-            show::day(&event.day),
+            show::render_date_cell(&event.day),
             html! { (show::display_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },
             html! { (amount.unwrap_or_default()) },
-            postings(view.ledger, &event.postings),
+            render_postings(view.ledger, &event.postings),
             html! { (requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))) },
             html! { @if is_reversible && !is_reversed { (loan_actions::reverse_form(session, &view.loan, event.id)) } },
         ]
     });
-    layout::list(&columns, &rows.collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
 }
 
 /// Returns the loan component that a posting affects.
-fn component_of(debit: AccountId, credit: AccountId) -> Option<&'static str> {
-    show::component(debit).or(show::component(credit))
+fn posting_loan_component(debit: AccountId, credit: AccountId) -> Option<&'static str> {
+    show::loan_component_label(debit).or(show::loan_component_label(credit))
 }
 
 /// Renders the purpose of each posting. The borrower's account is implied and omitted if it is on one side.
-fn postings(ledger: u32, postings: &[Transfer]) -> Markup {
+fn render_postings(ledger: u32, postings: &[Transfer]) -> Markup {
     html! {
         @for posting in postings {
             @let (debit, credit) = (posting.debit_account_id, posting.credit_account_id);
             @let sum = money(ledger, i128::try_from(posting.amount.get()).unwrap_or(i128::MAX));
             div {
                 @match (fen_ledger::control_role(debit), fen_ledger::control_role(credit)) {
-                    (Some(role), None) | (None, Some(role)) => { (component_of(debit, credit).unwrap_or(&show::display_term(role))) },
-                    (Some(_), Some(_)) | (None, None) => { (show::account(debit)) " → " (show::account(credit)) },
+                    (Some(role), None) | (None, Some(role)) => { (posting_loan_component(debit, credit).unwrap_or(&show::display_term(role))) },
+                    (Some(_), Some(_)) | (None, None) => { (show::account_with_holder(debit)) " → " (show::account_with_holder(credit)) },
                 }
                 " " (sum)
             }

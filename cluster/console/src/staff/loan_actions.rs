@@ -2,7 +2,7 @@
 
 use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    render_rejected_form_page, run_action,
 };
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
@@ -105,30 +105,30 @@ impl LoanForm {
             ["written_off", "charged_off"].contains(&loan.state.as_str()),
         );
         match self {
-            Self::Repay | Self::Prepay => is_open && session.may(Permission::TakeRepayments),
-            Self::Recover => is_written_off && session.may(Permission::TakeRepayments),
-            Self::Refund => loan.overpaid.0 > 0 && session.may(Permission::Lend),
+            Self::Repay | Self::Prepay => is_open && session.has_permission(Permission::TakeRepayments),
+            Self::Recover => is_written_off && session.has_permission(Permission::TakeRepayments),
+            Self::Refund => loan.overpaid.0 > 0 && session.has_permission(Permission::Lend),
             Self::Charge
             | Self::Waive
             | Self::WaiveDebt
             | Self::Settle
             | Self::Reschedule
             | Self::Sell
-            | Self::WriteOff => is_open && session.may(Permission::Lend),
+            | Self::WriteOff => is_open && session.has_permission(Permission::Lend),
             Self::Reverse => false,
         }
     }
 }
 
 /// Renders the forms that are available for a loan.
-pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
+pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> Markup {
     let (strings, loan) = (&session.messages().staff, super::lending::loan_id(&view.loan));
-    layout::content(&html! {
+    layout::render_action_row(&html! {
         @for kind in LoanForm::ALL {
             @if kind.is_offered(session, &view.loan) {
                 details name="act" open[kind == LoanForm::Repay] {
                     summary { (kind.title(strings)) }
-                    (form(session, view, kind, FormInput::default()))
+                    (render_loan_form(session, view, kind, FormInput::default()))
                 }
             }
         }
@@ -143,64 +143,73 @@ pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
     })
 }
 
-fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormInput<'_>) -> Markup {
+fn render_loan_form(
+    session: &Session,
+    view: &LoanWithCurrency,
+    kind: LoanForm,
+    input: FormInput<'_>,
+) -> Markup {
     let strings = &session.messages().staff;
     let (loan, ledger, servicing) = (&view.loan, view.ledger, &session.messages().servicing);
-    let reason = || input.optional(strings.reason, "reason", FieldKind::Text, "");
+    let reason = || input.render_optional_field(strings.reason, "reason", FieldKind::Text, "");
     let debts = [
         ("interest".to_owned(), strings.interest.to_owned()),
         ("principal".to_owned(), strings.principal.to_owned()),
     ];
     let kinds =
         [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
-    let amount = |initial: &str| input.field(strings.amount, "amount", FieldKind::Amount(ledger), initial);
+    let amount = |initial: &str| {
+        input.render_required_field(strings.amount, "amount", FieldKind::Amount(ledger), initial)
+    };
     let fields = match kind {
         LoanForm::Repay => return repay_form(session, view, input),
         LoanForm::Prepay => html! {
             p.quiet { (session.messages().people.prepay_help) }
             (amount(""))
-            (input.optional(strings.from_account, "from", FieldKind::Id, ""))
+            (input.render_optional_field(strings.from_account, "from", FieldKind::Id, ""))
         },
         LoanForm::Sell => html! {
-            (input.field(session.messages().people.buyer, "owner", FieldKind::Id, ""))
-            (input.optional(servicing.sale_price, "price", FieldKind::Amount(ledger), ""))
+            (input.render_required_field(session.messages().people.buyer, "owner", FieldKind::Id, ""))
+            (input.render_optional_field(servicing.sale_price, "price", FieldKind::Amount(ledger), ""))
         },
         LoanForm::WaiveDebt => html! {
             p.quiet { (servicing.waive_debt_help) }
-            (input.choice(strings.kind, "kind", &debts, "interest"))
+            (input.render_select(strings.kind, "kind", &debts, "interest"))
             (amount(""))
             (reason())
         },
         LoanForm::Settle => html! {
             p.quiet { (fill!(servicing.settle_help, payoff = money(ledger, loan.payoff.0))) }
-            (input.field(servicing.agreed_amount, "amount", FieldKind::Amount(ledger), ""))
-            (input.optional(strings.from_account, "from", FieldKind::Id, ""))
+            (input.render_required_field(servicing.agreed_amount, "amount", FieldKind::Amount(ledger), ""))
+            (input.render_optional_field(strings.from_account, "from", FieldKind::Id, ""))
             (reason())
         },
         LoanForm::Recover => {
-            html! { (amount("")) (input.optional(strings.from_account, "from", FieldKind::Id, "")) }
+            html! { (amount("")) (input.render_optional_field(strings.from_account, "from", FieldKind::Id, "")) }
         }
         LoanForm::Refund => {
             html! { (amount(&fen_workflows::formatting::format_input(ledger, loan.overpaid.0.unsigned_abs()))) }
         }
         LoanForm::Charge => html! {
-            (input.choice(strings.kind, "kind", &kinds, "fee"))
+            (input.render_select(strings.kind, "kind", &kinds, "fee"))
             (amount(""))
-            (input.optional(strings.due_on, "due_on", FieldKind::Date, ""))
+            (input.render_optional_field(strings.due_on, "due_on", FieldKind::Date, ""))
         },
-        LoanForm::Waive => html! { (input.choice(strings.kind, "kind", &kinds, "penalty")) (amount("")) },
+        LoanForm::Waive => {
+            html! { (input.render_select(strings.kind, "kind", &kinds, "penalty")) (amount("")) }
+        }
         LoanForm::Reschedule => html! {
             p.quiet { (strings.reschedule_help) }
             fieldset {
                 legend { (servicing.move_due_date) }
-                (input.optional(strings.instalment_of, "from_day", FieldKind::Date, ""))
-                (input.optional(strings.moves_to, "to_day", FieldKind::Date, ""))
+                (input.render_optional_field(strings.instalment_of, "from_day", FieldKind::Date, ""))
+                (input.render_optional_field(strings.moves_to, "to_day", FieldKind::Date, ""))
             }
             fieldset {
                 legend { (servicing.change_terms) }
-                (input.optional(strings.new_rate, "rate", FieldKind::Decimal, ""))
-                (input.optional(strings.new_periods, "periods", FieldKind::Count, ""))
-                (input.optional(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
+                (input.render_optional_field(strings.new_rate, "rate", FieldKind::Decimal, ""))
+                (input.render_optional_field(strings.new_periods, "periods", FieldKind::Count, ""))
+                (input.render_optional_field(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
             }
             (reason())
         },
@@ -213,14 +222,14 @@ fn form(session: &Session, view: &LoanWithCurrency, kind: LoanForm, input: FormI
     let is_destructive = matches!(kind, LoanForm::WriteOff | LoanForm::Sell | LoanForm::Settle);
     let body = html! {
         (fields)
-        (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+        (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
         @if kind == LoanForm::Reschedule {
             button name="preview" value="yes" { (servicing.preview) }
         } @else {
             button class=[is_destructive.then_some("grave")] { (kind.title(strings)) }
         }
     };
-    layout::form(session, &action(loan, kind), &body)
+    layout::render_post_form(session, &form_action_url(loan, kind), &body)
 }
 
 fn repay_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
@@ -228,23 +237,23 @@ fn repay_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) 
     let (loan, ledger) = (&view.loan, view.ledger);
     let all = fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0));
     let body = html! {
-        (input.optional(strings.amount, "amount", FieldKind::Amount(ledger), ""))
-        (input.optional(strings.from_account, "from", FieldKind::Id, ""))
-        (input.optional(strings.value_date, "on", FieldKind::Date, ""))
+        (input.render_optional_field(strings.amount, "amount", FieldKind::Amount(ledger), ""))
+        (input.render_optional_field(strings.from_account, "from", FieldKind::Id, ""))
+        (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
         button name="how" value="amount" { (strings.repay) }
         button.plain name="how" value="due" { (strings.repay_due) }
         button.plain name="how" value="all" { (all) }
     };
-    layout::form(session, &action(loan, LoanForm::Repay), &body)
+    layout::render_post_form(session, &form_action_url(loan, LoanForm::Repay), &body)
 }
 
-fn action(loan: &LoanResponse, kind: LoanForm) -> String {
+fn form_action_url(loan: &LoanResponse, kind: LoanForm) -> String {
     format!("/console/loans/{}/{}", format_id(super::lending::loan_id(loan)), kind.name())
 }
 
 /// Renders the form that reverses an event.
 pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) -> Markup {
-    if !session.may(Permission::Lend) {
+    if !session.has_permission(Permission::Lend) {
         return html! {};
     }
     let strings = &session.messages().staff;
@@ -252,11 +261,14 @@ pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) 
         input type="hidden" name="event" value=(format_id(event));
         button.grave { (strings.reverse_confirm) }
     };
-    layout::confirmation(strings.reverse, &layout::form(session, &action(loan, LoanForm::Reverse), &fields))
+    layout::render_confirmable_action(
+        strings.reverse,
+        &layout::render_post_form(session, &form_action_url(loan, LoanForm::Reverse), &fields),
+    )
 }
 
 /// The fields of all forms.
-const FIELDS: [&str; 14] = [
+const FORM_FIELD_NAMES: [&str; 14] = [
     "price",
     "owner",
     "how",
@@ -282,58 +294,66 @@ struct LoanActionRequest {
 }
 
 impl LoanActionRequest {
-    fn text(&self, field: &str) -> &str {
+    fn field_text(&self, field: &str) -> &str {
         self.input.get(field).map_or("", String::as_str)
     }
 
-    fn day(&self, field: &str) -> Result<Option<Day>, FormError> {
-        forms::day(self.text(field), field)
+    fn parse_optional_date(&self, field: &str) -> Result<Option<Day>, FormError> {
+        forms::parse_optional_date(self.field_text(field), field)
     }
 
-    fn amount(&self, ledger: u32) -> Result<Amount, FormError> {
-        forms::amount(self.text("amount"), "amount", ledger).map(Amount::new)
+    fn parse_amount(&self, ledger: u32) -> Result<Amount, FormError> {
+        forms::parse_positive_amount(self.field_text("amount"), "amount", ledger).map(Amount::new)
     }
 
     fn amount_or_zero(&self, field: &str, ledger: u32) -> Result<Amount, FormError> {
-        match fen_workflows::formatting::parse_grouped_amount(self.text(field), ledger) {
+        match fen_workflows::formatting::parse_grouped_amount(self.field_text(field), ledger) {
             Some(minor) => Ok(Amount::new(minor)),
-            None => forms::amount(self.text(field), field, ledger).map(Amount::new),
+            None => forms::parse_positive_amount(self.field_text(field), field, ledger).map(Amount::new),
         }
     }
 
     fn charge_kind(&self) -> Result<ChargeKind, FormError> {
-        let kind = ChargeKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
-        kind.ok_or_else(|| FormError::of("kind", "must be fee or penalty"))
+        let kind = ChargeKind::ALL.into_iter().find(|kind| kind.name() == self.field_text("kind"));
+        kind.ok_or_else(|| FormError::for_field("kind", "must be fee or penalty"))
     }
 
-    fn reschedule(&self) -> Result<Reschedule, ActionError> {
-        let optional = |field| Some(self.text(field)).filter(|text| !text.is_empty());
+    fn parse_reschedule(&self) -> Result<Reschedule, ActionError> {
+        let optional = |field| Some(self.field_text(field)).filter(|text| !text.is_empty());
         let periods = optional("periods").map(str::parse::<u16>).transpose();
-        let invalid_count = |_| FormError::of("periods", MessageCatalog::current().staff.invalid_count);
+        let invalid_count =
+            |_| FormError::for_field("periods", MessageCatalog::current().staff.invalid_count);
         Ok(Reschedule {
             periods: periods.map_err(invalid_count)?,
-            shift: input::due_date_shift(self.day("from_day")?, self.day("to_day")?)?,
-            rate: optional("rate").map(|rate| input::percent("rate", rate)).transpose()?,
-            first_due_on: self.day("first_due_on")?.map(business_date),
+            shift: input::due_date_shift(
+                self.parse_optional_date("from_day")?,
+                self.parse_optional_date("to_day")?,
+            )?,
+            rate: optional("rate").map(|rate| input::parse_percent_field("rate", rate)).transpose()?,
+            first_due_on: self.parse_optional_date("first_due_on")?.map(business_date),
             ..Reschedule::default()
         })
     }
 
     /// Returns the paying account, or `None` to use the loan's own account.
-    fn payer(&self) -> Result<Option<u128>, FormError> {
-        let text = self.text("from");
-        let error = |_| FormError::of("from", MessageCatalog::current().staff.invalid_id);
+    fn parse_payer_account(&self) -> Result<Option<u128>, FormError> {
+        let text = self.field_text("from");
+        let error = |_| FormError::for_field("from", MessageCatalog::current().staff.invalid_id);
         if text.is_empty() { Ok(None) } else { show::read(text).map(Some).map_err(error) }
     }
 
-    fn repayment(&self, ledger: u32) -> Result<Repayment, FormError> {
-        let sum = match self.text("how") {
+    fn parse_repayment(&self, ledger: u32) -> Result<Repayment, FormError> {
+        let sum = match self.field_text("how") {
             "due" => RepaymentAmount::Due,
             "all" => RepaymentAmount::All,
-            _ => RepaymentAmount::Minor(forms::amount(self.text("amount"), "amount", ledger)?),
+            _ => RepaymentAmount::Minor(forms::parse_positive_amount(
+                self.field_text("amount"),
+                "amount",
+                ledger,
+            )?),
         };
-        let on = forms::day(self.text("on"), "on")?;
-        Ok(Repayment { id: self.form, loan: self.loan, sum, from: self.payer()?, on })
+        let on = forms::parse_optional_date(self.field_text("on"), "on")?;
+        Ok(Repayment { id: self.form, loan: self.loan, sum, from: self.parse_payer_account()?, on })
     }
 
     /// Submits the command to the ledger.
@@ -344,62 +364,66 @@ impl LoanActionRequest {
     ) -> Result<CommandOutcome, ActionError> {
         let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
         let action = match self.kind {
-            LoanForm::Repay => return Ok(self.repayment(ledger)?.send(connection, view.loan.payoff.0)?),
+            LoanForm::Repay => {
+                return Ok(self.parse_repayment(ledger)?.send(connection, view.loan.payoff.0)?);
+            }
             LoanForm::Prepay => LoanAction::Prepay {
-                account_id: input::payer_account_id(self.payer()?),
-                amount: self.amount(ledger)?,
+                account_id: input::payer_account_id(self.parse_payer_account()?),
+                amount: self.parse_amount(ledger)?,
             },
             LoanForm::Sell => {
-                let owner =
-                    show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
-                match self.text("price") {
+                let owner = show::read(self.field_text("owner"))
+                    .map_err(|_| FormError::for_field("owner", strings.invalid_id))?;
+                match self.field_text("price") {
                     "" => LoanAction::Sell { owner },
                     _ => LoanAction::SellAt { owner, price: self.amount_or_zero("price", ledger)? },
                 }
             }
             LoanForm::WaiveDebt => {
-                let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
-                let kind = kind.ok_or_else(|| FormError::of("kind", strings.choose))?;
-                LoanAction::WaiveDebt { kind, amount: self.amount(ledger)? }
+                let kind =
+                    WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == self.field_text("kind"));
+                let kind = kind.ok_or_else(|| FormError::for_field("kind", strings.choose))?;
+                LoanAction::WaiveDebt { kind, amount: self.parse_amount(ledger)? }
             }
             LoanForm::Settle => LoanAction::Settle {
-                account_id: input::payer_account_id(self.payer()?),
+                account_id: input::payer_account_id(self.parse_payer_account()?),
                 amount: self.amount_or_zero("amount", ledger)?,
             },
             LoanForm::Recover => LoanAction::Recover {
-                account_id: input::payer_account_id(self.payer()?),
-                amount: self.amount(ledger)?,
+                account_id: input::payer_account_id(self.parse_payer_account()?),
+                amount: self.parse_amount(ledger)?,
             },
-            LoanForm::Refund => {
-                LoanAction::Refund { account_id: input::payer_account_id(None), amount: self.amount(ledger)? }
-            }
+            LoanForm::Refund => LoanAction::Refund {
+                account_id: input::payer_account_id(None),
+                amount: self.parse_amount(ledger)?,
+            },
             LoanForm::Charge => {
-                let (due_on, amount) = (self.day("due_on")?, self.amount(ledger)?);
-                input::charge_action(self.charge_kind()?, amount, due_on, self.day("on")?)
+                let (due_on, amount) = (self.parse_optional_date("due_on")?, self.parse_amount(ledger)?);
+                input::charge_action(self.charge_kind()?, amount, due_on, self.parse_optional_date("on")?)
             }
             LoanForm::Waive => {
-                let amount = self.amount(ledger)?;
+                let amount = self.parse_amount(ledger)?;
                 LoanAction::Waive { event_id: 0, forgive: Some((self.charge_kind()?, amount)) }
             }
-            LoanForm::Reschedule => LoanAction::Reschedule(self.reschedule()?),
+            LoanForm::Reschedule => LoanAction::Reschedule(self.parse_reschedule()?),
             LoanForm::WriteOff => LoanAction::WriteOff,
             LoanForm::Reverse => {
-                let event = fen_workflows::formatting::parse_id(self.text("event"));
-                let event = event.map_err(|_| FormError::of("", strings.invalid_id))?;
+                let event = fen_workflows::formatting::parse_id(self.field_text("event"));
+                let event = event.map_err(|_| FormError::for_field("", strings.invalid_id))?;
                 return Ok(execute_loan_command(connection, build_loan_event_reversal(event).1)?);
             }
         };
-        Ok(submit_loan_event(connection, self.form, self.loan, self.day("on")?, action)?)
+        Ok(submit_loan_event(connection, self.form, self.loan, self.parse_optional_date("on")?, action)?)
     }
 
     /// Executes the action and returns a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
         let strings = &MessageCatalog::current().staff;
-        let missing = || FormError::of("", fill!(strings.no_loan, loan = format_id(self.loan)));
+        let missing = || FormError::for_field("", fill!(strings.no_loan, loan = format_id(self.loan)));
         let before = load_loan(connection, self.loan)?.ok_or_else(missing)?;
         let outcome = self.submit(connection, &before)?;
-        if self.text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
-            return Err(FormError::of("", strings.nothing_due).into());
+        if self.field_text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
+            return Err(FormError::for_field("", strings.nothing_due).into());
         }
         let outcome = check_outcome(outcome)?;
         let after = load_loan(connection, self.loan)?.ok_or_else(missing)?;
@@ -458,12 +482,12 @@ fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> Str
 
 /// Returns a warning if a repayment exceeds the amount owed.
 async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Result<Vec<Markup>, Error> {
-    let Some(view) = session.query(move |connection| load_loan(connection, loan)).await? else {
+    let Some(view) = session.query_ledger(move |connection| load_loan(connection, loan)).await? else {
         return Ok(Vec::new());
     };
     let owed = view.loan.payoff.0.unsigned_abs();
-    let is_overpayment =
-        forms::amount(input, "amount", view.ledger).is_ok_and(|minor| minor > owed && owed > 0);
+    let is_overpayment = forms::parse_positive_amount(input, "amount", view.ledger)
+        .is_ok_and(|minor| minor > owed && owed > 0);
     let message =
         || html! { (fill!(session.messages().people.more_than_owed, owed = show::money(view.ledger, owed))) };
     Ok(if is_overpayment { vec![message()] } else { Vec::new() })
@@ -477,10 +501,12 @@ pub(super) async fn handle_action(
     let action_kind =
         LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
     let loan = path_id(&loan_param)?;
-    let input = FIELDS.into_iter().map(|field| (field, posted.text(field).to_owned())).collect();
+    let input =
+        FORM_FIELD_NAMES.into_iter().map(|field| (field, posted.field_text(field).to_owned())).collect();
     let back = format!("/console/loans/{}", format_id(loan));
-    if action_kind == LoanForm::Repay && posted.text("how") == "amount" && !forms::is_confirmed(&posted) {
-        let warnings = overpayment_warnings(session, loan, posted.text("amount")).await?;
+    if action_kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted)
+    {
+        let warnings = overpayment_warnings(session, loan, posted.field_text("amount")).await?;
         if let Some(confirmation) =
             forms::confirm_first(&posted, (&format!("{back}/repay"), &back), (&html! {}, &warnings))
         {
@@ -488,9 +514,14 @@ pub(super) async fn handle_action(
         }
     }
     let request = LoanActionRequest { kind: action_kind, form: posted.id()?, loan, input };
-    let result = if action_kind == LoanForm::Reschedule && !posted.text("preview").is_empty() {
+    let result = if action_kind == LoanForm::Reschedule && !posted.field_text("preview").is_empty() {
         let preview = run_action(session, move |connection| {
-            loan_quotes::preview(connection, loan, request.day("on")?, request.reschedule()?)
+            loan_quotes::preview_reschedule(
+                connection,
+                loan,
+                request.parse_optional_date("on")?,
+                request.parse_reschedule()?,
+            )
         });
         match preview.await? {
             Ok((before, after)) => return Ok(loan_quotes::preview_page(&posted, &back, &before, &after)),
@@ -501,7 +532,7 @@ pub(super) async fn handle_action(
     };
     if let Err(error) = &result
         && let Some(pending_approval) =
-            super::access::attach_reason(session, error, posted.text("reason")).await
+            super::access::attach_reason(session, error, posted.field_text("reason")).await
     {
         return Ok(pending_approval);
     }
@@ -512,12 +543,25 @@ pub(super) async fn handle_action(
             if action_kind == LoanForm::Reschedule && ["from", "to"].contains(&error.field.as_str()) {
                 error.field += "_day";
             }
-            let found = session.query(move |connection| load_loan(connection, loan)).await?;
+            let found = session.query_ledger(move |connection| load_loan(connection, loan)).await?;
             let form = found.map_or_else(
                 || html! {},
-                |view| form(session, &view, action_kind, FormInput::resubmitted(&posted, &error)),
+                |view| {
+                    render_loan_form(
+                        session,
+                        &view,
+                        action_kind,
+                        FormInput::from_rejected_form(&posted, &error),
+                    )
+                },
             );
-            Ok(rejected(session, action_kind.title(&session.messages().staff), &back, &error, &form))
+            Ok(render_rejected_form_page(
+                session,
+                action_kind.title(&session.messages().staff),
+                &back,
+                &error,
+                &form,
+            ))
         }
     }
 }

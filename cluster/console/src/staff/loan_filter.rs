@@ -22,11 +22,11 @@ pub(super) fn parse(query: &PageQuery) -> Result<LoanFilter, Error> {
 }
 
 /// Renders the filter's fields.
-pub(super) async fn fields(session: &Session, query: &PageQuery) -> Markup {
+pub(super) async fn render_filter_fields(session: &Session, query: &PageQuery) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
     let selected = query_param(query, "product");
     let mut ids: Vec<String> =
-        products::cached(session).await.into_iter().map(|product| product.id).collect();
+        products::cached_product_choices(session).await.into_iter().map(|product| product.id).collect();
     if !selected.is_empty() && !ids.iter().any(|id| id == selected) {
         ids.push(selected.to_owned());
     }
@@ -34,15 +34,15 @@ pub(super) async fn fields(session: &Session, query: &PageQuery) -> Markup {
     choices.extend(ids.iter().map(|id| (id.clone(), show::product_name(id))));
     let input = FormInput::default();
     html! {
-        (layout::choice(staff.product, "product", &choices, selected))
-        (input.optional(strings.officer, "officer", FieldKind::Text, query_param(query, "officer")))
-        (input.optional(strings.branch, "branch", FieldKind::Text, query_param(query, "branch")))
+        (layout::render_select(staff.product, "product", &choices, selected))
+        (input.render_optional_field(strings.officer, "officer", FieldKind::Text, query_param(query, "officer")))
+        (input.render_optional_field(strings.branch, "branch", FieldKind::Text, query_param(query, "branch")))
     }
 }
 
 /// Returns the address of a page with the current query, in which `changes` replace or add parameters. Empty
 /// parameters are left out.
-pub(super) fn address(path: &str, query: &PageQuery, changes: &[(&str, &str)]) -> String {
+pub(super) fn url_with_query_changes(path: &str, query: &PageQuery, changes: &[(&str, &str)]) -> String {
     let kept = query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let kept = kept.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
     let parameters = kept.chain(changes.iter().copied()).filter(|(_, value)| !value.is_empty());
@@ -73,6 +73,9 @@ mod tests {
         let pairs = [("after", "1"), ("branch", "北 &"), ("officer", "")];
         let query =
             axum::extract::Query(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
-        assert_eq!(address("/list", &query, &[("after", "2")]), "/list?branch=%E5%8C%97%20%26&after=2");
+        assert_eq!(
+            url_with_query_changes("/list", &query, &[("after", "2")]),
+            "/list?branch=%E5%8C%97%20%26&after=2"
+        );
     }
 }

@@ -4,10 +4,10 @@
 use super::forms::{ActionError, FieldKind, FormError, FormInput, PageResult};
 use super::loan_view::{LoanWithCurrency, load_loan, next_due};
 use super::show::{self, PageQuery, path_id};
-use crate::components::facts;
+use crate::components::render_labelled_values;
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, fill, rejection};
-use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
@@ -26,16 +26,20 @@ pub(super) fn quote_form(loan: u128, on: &str) -> Markup {
     let strings = &MessageCatalog::current().servicing;
     html! {
         form method="get" action=(format!("/console/loans/{}/quote", format_id(loan))) {
-            (FormInput::default().field(strings.payoff_date, "on", FieldKind::Date, on))
+            (FormInput::default().render_required_field(strings.payoff_date, "on", FieldKind::Date, on))
             button { (strings.calculate_quote) }
         }
     }
 }
 
-pub(super) async fn quote(session: Session, Path(loan_param): Path<String>, query: PageQuery) -> PageResult {
+pub(super) async fn quote_page(
+    session: Session,
+    Path(loan_param): Path<String>,
+    query: PageQuery,
+) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let (loan_id, on) = (path_id(&loan_param)?, show::query_day(&query, "on")?);
-    let found = session.query(move |books| {
+    let found = session.query_ledger(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
         let quote =
             books.run_report(report_query::LoanQuote(PayoffQuoteRequest { loan_id, on }))?.pop().flatten();
@@ -44,15 +48,15 @@ pub(super) async fn quote(session: Session, Path(loan_param): Path<String>, quer
     let (ledger, quote) =
         found.await?.ok_or_else(|| Error::not_found(fill!(staff.no_loan, loan = loan_param)))?;
     let body = html! {
-        p { (staff.loan) " " (show::loan(loan_id)) " · " (show::product_name(&quote.product_id)) }
+        p { (staff.loan) " " (show::loan_link(loan_id)) " · " (show::product_name(&quote.product_id)) }
         (quote_form(loan_id, &quote.on))
         @if quote.status == "created" {
             (quote_amounts(ledger, &quote))
         } @else {
-            (layout::message(Severity::Error, &html! { p role="alert" { (rejection(&quote.status).1) } }))
+            (layout::render_message(Severity::Error, &html! { p role="alert" { (rejection_field_and_message(&quote.status).1) } }))
         }
     };
-    Ok(layout::page(&session, strings.payoff_quote, &body).into_response())
+    Ok(layout::render_page(&session, strings.payoff_quote, &body).into_response())
 }
 
 fn quote_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
@@ -68,21 +72,22 @@ fn quote_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
     let parts = parts.map(|(name, minor)| (name, html! { @if minor != 0 { (money(ledger, minor)) } }));
     let label = fill!(strings.payoff_on, day = quote.on);
     html! {
-        (items(&[(label.as_str(), html! { (money(ledger, quote.payoff.0)) " " small { (currency(ledger)) } })]))
-        (facts(&parts))
+        (render_key_metrics(&[(label.as_str(), html! { (money(ledger, quote.payoff.0)) " " small { (currency(ledger)) } })]))
+        (render_labelled_values(&parts))
         p.quiet { (strings.quote_help) }
     }
 }
 
 /// Returns the loan as it is, and as it would be after a rescheduling.
-pub(super) fn preview(
+pub(super) fn preview_reschedule(
     books: &dyn Connection,
     loan_id: u128,
     effective_on: Option<Day>,
     change: Reschedule,
 ) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
-    let missing =
-        || FormError::of("", fill!(MessageCatalog::current().staff.no_loan, loan = format_id(loan_id)));
+    let missing = || {
+        FormError::for_field("", fill!(MessageCatalog::current().staff.no_loan, loan = format_id(loan_id)))
+    };
     let before = load_loan(books, loan_id)?.ok_or_else(missing)?;
     let found = books.run_report(report_query::LoanPreview(ReschedulePreviewRequest {
         loan_id,
@@ -90,8 +95,8 @@ pub(super) fn preview(
         change,
     }))?;
     let found = found.into_iter().flatten().next().ok_or_else(missing)?;
-    let (field, message) = rejection(&found.status);
-    let after = found.loan.ok_or_else(|| FormError::of(field, message))?;
+    let (field, message) = rejection_field_and_message(&found.status);
+    let after = found.loan.ok_or_else(|| FormError::for_field(field, message))?;
     Ok((before, after))
 }
 
@@ -114,7 +119,7 @@ pub(super) fn preview_page(
         let next = next_due(loan)
             .map(|(due_on, amount)| format!("{} {}", money(ledger, amount), fill!(staff.on_day, due_on)));
         [
-            show::price(loan),
+            show::format_loan_price(loan),
             open.len().to_string(),
             next.unwrap_or_default(),
             open.last().map(|row| row.due_on.clone()).unwrap_or_default(),
@@ -141,11 +146,14 @@ pub(super) fn preview_page(
     ];
     let rows = open_instalments(after).into_iter().map(|row| {
         let sums = [row.outstanding.principal, row.outstanding.interest, row.outstanding.total()];
-        [show::day(&row.due_on)].into_iter().chain(sums.map(|sum| html! { (money(ledger, sum.0)) })).collect()
+        [show::render_date_cell(&row.due_on)]
+            .into_iter()
+            .chain(sums.map(|sum| html! { (money(ledger, sum.0)) }))
+            .collect()
     });
     let body = html! {
-        (layout::message(Severity::Warning, &html! { p { (strings.preview_help) } }))
-        (table(&[staff.term, staff.before, staff.after].map(TableColumn::Text), &changes))
+        (layout::render_message(Severity::Warning, &html! { p { (strings.preview_help) } }))
+        (render_scrolling_table(&[staff.term, staff.before, staff.after].map(TableColumn::Text), &changes))
         form method="post" action=(format!("{back}/reschedule")) {
             @for (name, value) in posted.raw_fields().filter(|(name, _)| *name != "preview") {
                 input type="hidden" name=(name) value=(value);
@@ -154,7 +162,7 @@ pub(super) fn preview_page(
             a.button.plain href=(back) { (messages.people.cancel) }
         }
         h2 { (strings.new_schedule) }
-        (table(&columns, &rows.collect::<Vec<_>>()))
+        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     };
-    layout::page(&posted.session, strings.preview_title, &body).into_response()
+    layout::render_page(&posted.session, strings.preview_title, &body).into_response()
 }

@@ -9,10 +9,10 @@ pub(super) use actions::cover_policy_form;
 pub(super) use takings::{customer_section, takings_page};
 
 use crate::route::{get, post};
-use crate::session::Site;
+use crate::session::ConsoleState;
 use axum::Router;
 
-pub(super) fn routes() -> Router<Site> {
+pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
         .route("/console/loans/{loan}/security", get(security::loan_page))
         .route("/console/accounts/{account}/security", get(security::account_page))

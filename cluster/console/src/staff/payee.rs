@@ -18,14 +18,14 @@ use maud::{Markup, html};
 const NAME_MATCHES_MAX: usize = 20;
 
 /// Returns the customers' accounts that can receive a payment in a currency.
-fn payable(
+fn find_payee_accounts(
     connection: &dyn Connection,
     customers: &[u64],
     ledger: u32,
 ) -> Result<Vec<Account>, ConnectionError> {
     let mut found = Vec::new();
     for number in customers {
-        let accounts = customer::accounts(connection, *number)?.into_iter();
+        let accounts = customer::customer_accounts(connection, *number)?.into_iter();
         found.extend(accounts.filter(|account| {
             account.ledger.get() == ledger && !account.flags.contains(AccountFlags::CLOSED)
         }));
@@ -34,42 +34,52 @@ fn payable(
 }
 
 /// Resolves the form field `to` to an account, by account number, customer number or name.
-pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormError>, Error> {
-    let (session, entered) = (&posted.session, posted.text("to"));
-    let ledger = posted.number("ledger").unwrap_or(0);
+pub(super) async fn resolve_payee_account(posted: &PostedForm) -> Result<Result<u128, FormError>, Error> {
+    let (session, entered) = (&posted.session, posted.field_text("to"));
+    let ledger = posted.parse_number("ledger").unwrap_or(0);
     let number = show::read(entered).ok();
     let customers = if let Some(number) = number {
-        let is_account =
-            session.query(move |connection| connection.account(AccountId::new(number))).await?.is_some();
+        let is_account = session
+            .query_ledger(move |connection| connection.account(AccountId::new(number)))
+            .await?
+            .is_some();
         if is_account || number >> 64 != 0 {
             return Ok(Ok(number));
         }
         vec![customer::customer_number(number)]
     } else {
         let text = entered.to_owned();
-        let found = session.query_customers(move |file| file.find(&text, NAME_MATCHES_MAX)).await?;
+        let found = session.query_customers(move |file| file.find_by_name(&text, NAME_MATCHES_MAX)).await?;
         found.unwrap_or_default().into_iter().map(|found| found.customer).collect()
     };
-    let accounts = session.query(move |connection| payable(connection, &customers, ledger)).await?;
+    let accounts =
+        session.query_ledger(move |connection| find_payee_accounts(connection, &customers, ledger)).await?;
     let strings = session.messages();
     Ok(match (&accounts[..], number) {
         ([only], _) => Ok(only.id.get()),
         ([], Some(number)) => Ok(number),
-        ([], None) if session.customers.is_none() => Err(FormError::of("to", strings.staff.invalid_id)),
-        ([], None) => {
-            Err(FormError::of("to", fill!(strings.people.no_matching_payee, currency = currency(ledger))))
+        ([], None) if session.customers.is_none() => {
+            Err(FormError::for_field("to", strings.staff.invalid_id))
         }
+        ([], None) => Err(FormError::for_field(
+            "to",
+            fill!(strings.people.no_matching_payee, currency = currency(ledger)),
+        )),
         (several, _) => {
             let names: Vec<String> = several.iter().map(|account| show::name(account.id.get())).collect();
-            Err(FormError::of("to", fill!(strings.people.several_payees, names = names.join(", "))))
+            Err(FormError::for_field("to", fill!(strings.people.several_payees, names = names.join(", "))))
         }
     })
 }
 
 /// Returns a warning if this account has never paid the payee before. The bank's own accounts and the same
 /// customer's accounts are exempt.
-pub(super) async fn warnings(session: &Session, from: u128, to: u128) -> Result<Vec<Markup>, Error> {
-    let is_new = session.query(move |connection| {
+pub(super) async fn new_payee_warnings(
+    session: &Session,
+    from: u128,
+    to: u128,
+) -> Result<Vec<Markup>, Error> {
+    let is_new = session.query_ledger(move |connection| {
         let Some(payee) = connection.account(AccountId::new(to))? else { return Ok(false) };
         let is_customer_account = payee.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         if customer::customer_number(from) == customer::customer_number(to) || !is_customer_account {
@@ -84,13 +94,13 @@ pub(super) async fn warnings(session: &Session, from: u128, to: u128) -> Result<
         Ok(connection.find_transfers(search, Period::All, None)?.0.transfers.is_empty())
     });
     let strings = &MessageCatalog::current().people;
-    let warning = html! { (strings.new_payee) " " (show::account(AccountId::new(to))) };
+    let warning = html! { (strings.new_payee) " " (show::account_with_holder(AccountId::new(to))) };
     Ok(if is_new.await? { vec![warning] } else { Vec::new() })
 }
 
 /// Stores the purpose of a payment, if one was entered.
 pub(super) async fn save_purpose(posted: &PostedForm, from: u128, payment: u128) -> Result<(), Error> {
-    let text = posted.text("purpose").to_owned();
+    let text = posted.field_text("purpose").to_owned();
     if text.is_empty() {
         return Ok(());
     }

@@ -1,8 +1,8 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
 use super::forms::{
-    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
-    run_action,
+    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    render_rejected_form_page, run_action,
 };
 use crate::i18n::fill;
 use crate::layout;
@@ -21,24 +21,29 @@ fn last_month(today: Option<BusinessDate>) -> Option<Day> {
 }
 
 /// Renders the form, prefilled with the last completed month.
-pub(super) fn form(session: &Session, today: Option<BusinessDate>, input: FormInput<'_>) -> Markup {
+pub(super) fn render_close_month_form(
+    session: &Session,
+    today: Option<BusinessDate>,
+    input: FormInput<'_>,
+) -> Markup {
     let strings = &session.messages().people;
-    if !session.may(Permission::RunNodes) {
+    if !session.has_permission(Permission::RunNodes) {
         return html! {};
     }
     let initial = last_month(today).map_or_else(String::new, |day| day.to_string());
     let fields = html! {
         p { (strings.close_month_help) }
-        (input.field(strings.close_month_through, "through", FieldKind::Date, &initial))
+        (input.render_required_field(strings.close_month_through, "through", FieldKind::Date, &initial))
         button { (strings.close_month) }
     };
-    html! { h2 { (strings.close_month) } (layout::form(session, "/console/periods", &fields)) }
+    html! { h2 { (strings.close_month) } (layout::render_post_form(session, "/console/periods", &fields)) }
 }
 
 pub(super) async fn close(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
-    let invalid_date = || FormError::of("through", session.messages().staff.invalid_date);
-    let through = forms::day(posted.text("through"), "through").and_then(|day| day.ok_or_else(invalid_date));
+    let invalid_date = || FormError::for_field("through", session.messages().staff.invalid_date);
+    let through = forms::parse_optional_date(posted.field_text("through"), "through")
+        .and_then(|day| day.ok_or_else(invalid_date));
     let closed = match through {
         Ok(day) => {
             run_action(session, move |connection| {
@@ -55,7 +60,7 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
     };
     match closed {
         Ok(outcome) => {
-            let message = fill!(strings.month_closed, posted = posted.text("through"));
+            let message = fill!(strings.month_closed, posted = posted.field_text("through"));
             Ok(redirect_with_flash(
                 session,
                 "/console/?as=accounts",
@@ -63,8 +68,8 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
             ))
         }
         Err(error) => {
-            let form = form(session, None, FormInput::resubmitted(&posted, &error));
-            Ok(rejected(session, strings.close_month, "/console/", &error, &form))
+            let form = render_close_month_form(session, None, FormInput::from_rejected_form(&posted, &error));
+            Ok(render_rejected_form_page(session, strings.close_month, "/console/", &error, &form))
         }
     }
 }

@@ -4,12 +4,12 @@
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::charts::{self, Chart, Series};
-use crate::components::{Tone, badge, meter};
+use crate::components::{StatusTone, render_badge, render_share_bar};
 use crate::error::Error;
 use crate::i18n::Staff;
-use crate::layout::{self, TableColumn, items, table};
+use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::Transfer;
@@ -45,7 +45,7 @@ struct CurrencyTotals {
     vintages: BTreeMap<(i32, u32), Vintage>,
 }
 
-fn add(sum: &mut Slice, other: &Slice) {
+fn add_slice(sum: &mut Slice, other: &Slice) {
     sum.loans += other.loans;
     sum.principal += other.principal;
     sum.provision += other.provision;
@@ -55,13 +55,13 @@ impl CurrencyTotals {
     fn add_product(&mut self, product: &ProductPortfolio) {
         self.ledger = product.ledger.get();
         self.borrowers += product.borrowers;
-        add(&mut self.open, &product.open);
-        add(&mut self.written_off, &product.given_up);
+        add_slice(&mut self.open, &product.open);
+        add_slice(&mut self.written_off, &product.given_up);
         self.recovered += product.recovered;
         self.drawn += product.drawn;
         self.non_performing += product.non_performing();
-        self.classes.iter_mut().zip(&product.classes).for_each(|(sum, other)| add(sum, other));
-        self.ageing.iter_mut().zip(&product.ageing).for_each(|(sum, other)| add(sum, other));
+        self.classes.iter_mut().zip(&product.classes).for_each(|(sum, other)| add_slice(sum, other));
+        self.ageing.iter_mut().zip(&product.ageing).for_each(|(sum, other)| add_slice(sum, other));
         for (month, vintage) in &product.vintages {
             let sum = self.vintages.entry(*month).or_default();
             sum.loans += vintage.loans;
@@ -79,17 +79,18 @@ fn is_used(product: &ProductPortfolio) -> bool {
     product.approved + product.drawn_loans > 0
 }
 
-pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageResult {
     let strings = &session.messages().staff;
     let selected = query_param(&query, "product").to_owned();
     let product = if selected.is_empty() { None } else { Some(show::path_id(&selected)?) };
-    let shows_loans = session.may(Permission::ReadCustomers) && product.is_none();
-    let portfolio = session.sum("portfolio", Freshness::UntilChanged, |connection| connection.portfolio());
+    let shows_loans = session.has_permission(Permission::ReadCustomers) && product.is_none();
+    let portfolio = session
+        .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio());
     let recent = async {
         if !shows_loans {
             return Ok(None);
         }
-        let found = session.sum("lately", Freshness::UntilChanged, |connection| {
+        let found = session.cached_aggregate("lately", FreshnessPolicy::UntilChanged, |connection| {
             customer::recent_disbursements(connection, RECENT_DISBURSEMENTS)
         });
         found.await.map(Some)
@@ -97,7 +98,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let (portfolio, recent) = try_join(portfolio, recent).await?;
     let body = html! {
         @if !selected.is_empty() {
-            p.quiet { (show::product_name(&selected)) " · " (show::link("/console/portfolio", strings.all_products)) }
+            p.quiet { (show::product_name(&selected)) " · " (show::render_link("/console/portfolio", strings.all_products)) }
         }
         (show::cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
         @if let Some(recent) = &recent {
@@ -106,14 +107,15 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
             }))
         }
     };
-    Ok(layout::page(&session, strings.portfolio, &body).into_response())
+    Ok(layout::render_page(&session, strings.portfolio, &body).into_response())
 }
 
 /// Renders the number of overdue loans by days past due.
-pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
+pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, Error> {
     let strings = &session.messages().staff;
-    let sum =
-        session.sum("portfolio", Freshness::UntilChanged, |by_currency| by_currency.portfolio()).await?;
+    let sum = session
+        .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |by_currency| by_currency.portfolio())
+        .await?;
     let columns = [
         TableColumn::Text(strings.currency),
         TableColumn::Text(strings.days_past_due_column),
@@ -132,7 +134,7 @@ pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
                 let principal = money(ledger, slice.principal.get());
                 vec![
                     html! { (currency(ledger)) },
-                    badge(Tone::of_days_past_due(*days), &show::display_term(name)),
+                    render_badge(StatusTone::of_days_past_due(*days), &show::display_term(name)),
                     html! { (count(slice.loans)) },
                     html! { (principal) },
                 ]
@@ -143,7 +145,7 @@ pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
         if rows.is_empty() {
             html! { p { (session.messages().people.none_overdue) } }
         } else {
-            table(&columns, &rows)
+            render_scrolling_table(&columns, &rows)
         }
     }))
 }
@@ -157,12 +159,12 @@ fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u12
         by_currency.entry(product.ledger.get()).or_default().add_product(product);
     }
     html! {
-        p.quiet { (strings.as_of) " " (portfolio.as_of.map(show::date).unwrap_or_default()) }
+        p.quiet { (strings.as_of) " " (portfolio.as_of.map(show::format_business_date).unwrap_or_default()) }
         @if by_currency.is_empty() { p { (strings.no_loans) } }
         @for totals in by_currency.values() { (render_totals(strings, totals)) }
         @if selected.is_none() && !portfolio.products.is_empty() {
             h2 { (strings.products) }
-            (products(strings, &portfolio.products))
+            (render_products_table(strings, &portfolio.products))
         }
     }
 }
@@ -177,13 +179,13 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
     let row = |transfer: &Transfer| {
         let day = explicit_value_date(transfer).map_or_else(String::new, |day| day.to_string());
         vec![
-            show::day(day),
-            show::loan(transfer.user_data_128),
-            show::account(transfer.credit_account_id),
+            show::render_date_cell(day),
+            show::loan_link(transfer.user_data_128),
+            show::account_with_holder(transfer.credit_account_id),
             html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
         ]
     };
-    table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
 }
 
 fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
@@ -204,25 +206,25 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         (strings.recovered, money(totals.recovered)),
         (strings.drawn, money(totals.drawn)),
     ];
-    let ageing = AGEING.map(|(name, days)| (name, Tone::of_days_past_due(days)));
-    let classes = Class::ALL.map(|class| (class.name(), Tone::of_status(class.name())));
+    let ageing = AGEING.map(|(name, days)| (name, StatusTone::of_days_past_due(days)));
+    let classes = Class::ALL.map(|class| (class.name(), StatusTone::from_status_name(class.name())));
     html! {
         h2 { (currency(ledger)) }
-        (items(&metrics))
+        (render_key_metrics(&metrics))
         div.pair {
-            (slices(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
-        (slices(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
+            (render_slice_table(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
+        (render_slice_table(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
         }
-        (vintages(strings, totals))
+        (render_vintages(strings, totals))
     }
 }
 
 /// Renders loans by age or class, with each group's share of the principal as a bar in the group's colour.
-fn slices(
+fn render_slice_table(
     strings: &Staff,
     ledger: u32,
     (title, head): (&str, &str),
-    groups: &[(&str, Tone)],
+    groups: &[(&str, StatusTone)],
     slices: &[Slice],
 ) -> Markup {
     let columns = [
@@ -235,18 +237,18 @@ fn slices(
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
         vec![
-            badge(*tone, &show::display_term(name)),
+            render_badge(*tone, &show::display_term(name)),
             html! { (count(slice.loans)) },
             html! { (money(ledger, slice.principal.get())) },
-            html! { (format_percentage(slice.principal.get(), total)) (meter(*tone, slice.principal.get(), total)) },
+            html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) },
             html! { (money(ledger, slice.provision.get())) },
         ]
     });
-    html! { div { h3 { (title) } (table(&columns, &rows.collect::<Vec<_>>())) } }
+    html! { div { h3 { (title) } (render_scrolling_table(&columns, &rows.collect::<Vec<_>>())) } }
 }
 
 /// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
-fn vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
+fn render_vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
     if totals.vintages.is_empty() {
         return html! {};
     }
@@ -285,16 +287,16 @@ fn vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
             vintage.principal_past_due_90,
             vintage.written_off,
         ];
-        let head = [show::day(month), html! { (count(vintage.loans)) }];
+        let head = [show::render_date_cell(month), html! { (count(vintage.loans)) }];
         head.into_iter().chain(sums.map(money)).collect()
     });
     html! {
-        (charts::bars(&Chart { title: strings.vintages, labels: &labels, series: &series, format_value: &show, has_table: true }))
-        (table(&columns, &rows.collect::<Vec<_>>()))
+        (charts::render_bar_chart(&Chart { title: strings.vintages, labels: &labels, series: &series, format_value: &show, has_table: true }))
+        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }
 
-fn products(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
+fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
     let columns = [
         TableColumn::Text(strings.product),
         TableColumn::OptionalNumber(strings.open_loans),
@@ -306,12 +308,12 @@ fn products(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
         let (id, ledger) = (product.product_id.to_string(), product.ledger.get());
         let open = &product.open;
         vec![
-            html! { (show::link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
+            html! { (show::render_link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
             html! { (count(open.loans)) },
             html! { (money(ledger, open.principal.get())) },
             html! { (format_percentage(product.non_performing().get(), open.principal.get())) },
             html! { (money(ledger, open.provision.get())) },
         ]
     };
-    table(&columns, &products.iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
 }

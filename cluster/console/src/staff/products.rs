@@ -4,12 +4,12 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, path_id, query_param};
 use crate::bank_settings::BankSettings;
 use crate::charts::{self, Chart, Series};
-use crate::components::{Tone, badge, toolbar};
+use crate::components::{StatusTone, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
-use crate::sum_cache::{CachedSum, Freshness};
+use crate::sum_cache::{CachedSum, FreshnessPolicy};
 
 use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError};
@@ -32,7 +32,7 @@ const LOOKUP_BATCH: usize = 256;
 
 /// A product as an entry in a selection list.
 #[derive(Clone, Debug)]
-pub(super) struct Product {
+pub(super) struct ProductChoice {
     pub(super) id: String,
     /// A one-line summary of its terms.
     pub(super) terms: String,
@@ -40,40 +40,40 @@ pub(super) struct Product {
 
 /// Returns the cached products that are open for lending. No page waits for the lookup, and the next page
 /// load has its result.
-pub(super) async fn cached(session: &Session) -> Vec<Product> {
+pub(super) async fn cached_product_choices(session: &Session) -> Vec<ProductChoice> {
     let Ok(CachedSum { value_with_age: Some((found, _)), .. }) =
-        session.sum("products", Freshness::For(CACHE_TTL), all).await
+        session.cached_aggregate("products", FreshnessPolicy::For(CACHE_TTL), fetch_all_products).await
     else {
         return Vec::new();
     };
     let open = found.iter().filter(|product| product["stopped"] != json!(true));
-    open.map(|product| summary(&session.messages().staff, product)).collect()
+    open.map(|product| build_product_choice(&session.messages().staff, product)).collect()
 }
 
 /// Fetches all products in the format of `lookup_products`.
-fn all(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
+fn fetch_all_products(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
     let ids: Vec<u128> = connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
     let mut found = Vec::new();
     for part in ids.chunks(LOOKUP_BATCH) {
-        found.extend(lookup(connection, part)?);
+        found.extend(fetch_products_by_id(connection, part)?);
     }
     Ok(found)
 }
 
-fn lookup(connection: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, ConnectionError> {
+fn fetch_products_by_id(connection: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, ConnectionError> {
     Ok(connection.products(ids.to_vec())?.into_iter().flatten().map(|stored| stored.fields).collect())
 }
 
-fn text<'a>(product: &'a Value, name: &str) -> &'a str {
+fn product_text_field<'a>(product: &'a Value, name: &str) -> &'a str {
     product[name].as_str().unwrap_or_default()
 }
 
-fn ledger(product: &Value) -> u32 {
+fn product_ledger_code(product: &Value) -> u32 {
     product["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok()).unwrap_or(0)
 }
 
 /// Formats a range such as `3 to 36`, or its only bound.
-fn range(strings: &Staff, [low, high]: [String; 2]) -> String {
+fn format_range(strings: &Staff, [low, high]: [String; 2]) -> String {
     match (low.is_empty(), high.is_empty()) {
         (true, true) => String::new(),
         (false, true) => fill!(strings.from_on, opened_on = low),
@@ -83,45 +83,58 @@ fn range(strings: &Staff, [low, high]: [String; 2]) -> String {
     }
 }
 
-fn amounts(strings: &Staff, product: &Value) -> String {
-    let ledger = ledger(product);
+fn format_amount_range(strings: &Staff, product: &Value) -> String {
+    let ledger = product_ledger_code(product);
     let minor = |name: &str| {
-        text(product, name).parse().map_or_else(|_| String::new(), |minor| unsigned_money(ledger, minor))
+        product_text_field(product, name)
+            .parse()
+            .map_or_else(|_| String::new(), |minor| unsigned_money(ledger, minor))
     };
-    range(strings, [minor("amount_min"), minor("amount_max")])
+    format_range(strings, [minor("amount_min"), minor("amount_max")])
 }
 
-fn rates(strings: &Staff, product: &Value) -> String {
+fn format_rates(strings: &Staff, product: &Value) -> String {
     let rate_fields = [("annual_rate", strings.a_year), ("daily_rate", strings.a_day)];
-    if let Some((name, per)) = rate_fields.into_iter().find(|(name, _)| !text(product, name).is_empty()) {
-        return format!("{} % {per}", text(product, name));
+    if let Some((name, per)) =
+        rate_fields.into_iter().find(|(name, _)| !product_text_field(product, name).is_empty())
+    {
+        return format!("{} % {per}", product_text_field(product, name));
     }
-    let per = match text(product, "rate_per") {
+    let per = match product_text_field(product, "rate_per") {
         "day" => strings.a_day,
         "year" => strings.a_year,
         _ => "",
     };
-    let range = range(strings, ["rate_min", "rate_max"].map(|name| text(product, name).to_owned()));
+    let range = format_range(
+        strings,
+        ["rate_min", "rate_max"].map(|name| product_text_field(product, name).to_owned()),
+    );
     if range.is_empty() { range } else { format!("{range} % {per}") }
 }
 
-fn periods(strings: &Staff, product: &Value) -> String {
+fn format_period_range(strings: &Staff, product: &Value) -> String {
     let count = |name: &str| product[name].as_u64().map_or_else(String::new, |count| count.to_string());
     let fixed = count("periods");
-    if fixed.is_empty() { range(strings, ["periods_min", "periods_max"].map(count)) } else { fixed }
+    if fixed.is_empty() { format_range(strings, ["periods_min", "periods_max"].map(count)) } else { fixed }
 }
 
-fn summary(strings: &Staff, product: &Value) -> Product {
-    let periods = periods(strings, product);
+fn build_product_choice(strings: &Staff, product: &Value) -> ProductChoice {
+    let periods = format_period_range(strings, product);
     let periods = if periods.is_empty() { periods } else { format!("{periods} {}", strings.instalments_of) };
-    let parts = [amounts(strings, product), currency(ledger(product)), rates(strings, product), periods];
+    let parts = [
+        format_amount_range(strings, product),
+        currency(product_ledger_code(product)),
+        format_rates(strings, product),
+        periods,
+    ];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    Product { id: text(product, "id").to_owned(), terms: parts.join(", ") }
+    ProductChoice { id: product_text_field(product, "id").to_owned(), terms: parts.join(", ") }
 }
 
-pub(super) async fn list(session: Session) -> PageResult {
+pub(super) async fn products_page(session: Session) -> PageResult {
     let strings = &session.messages().staff;
-    let products = session.sum("products", Freshness::UntilChanged, all).await?;
+    let products =
+        session.cached_aggregate("products", FreshnessPolicy::UntilChanged, fetch_all_products).await?;
     let columns = [
         TableColumn::Text(strings.product),
         TableColumn::Text(strings.currency),
@@ -132,37 +145,38 @@ pub(super) async fn list(session: Session) -> PageResult {
         TableColumn::Text(strings.state),
     ];
     let row = |product: &Value| {
-        let id = text(product, "id");
+        let id = product_text_field(product, "id");
         vec![
-            html! { (show::product(id)) @if BankSettings::current().loan_product(id).is_some() { " " small.quiet { (id) } } },
-            html! { (currency(ledger(product))) },
-            html! { (amounts(strings, product)) },
-            html! { (rates(strings, product)) },
-            html! { (periods(strings, product)) },
-            html! { (show::display_term(text(product, "amortisation"))) },
-            html! { @if product["stopped"] == json!(true) { (badge(Tone::Neutral, strings.stopped)) } @else { (badge(Tone::Good, strings.offered)) } },
+            html! { (show::product_link(id)) @if BankSettings::current().loan_product(id).is_some() { " " small.quiet { (id) } } },
+            html! { (currency(product_ledger_code(product))) },
+            html! { (format_amount_range(strings, product)) },
+            html! { (format_rates(strings, product)) },
+            html! { (format_period_range(strings, product)) },
+            html! { (show::display_term(product_text_field(product, "amortisation"))) },
+            html! { @if product["stopped"] == json!(true) { (render_badge(StatusTone::Neutral, strings.stopped)) } @else { (render_badge(StatusTone::Good, strings.offered)) } },
         ]
     };
     let body = html! {
         (show::settings_errors())
-        (toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
+        (render_toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
         (show::cached_aggregate("products", &products, |products| {
-            layout::list(&columns, &products.iter().map(row).collect::<Vec<_>>())
+            layout::render_stacking_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
         }))
     };
-    Ok(layout::page(&session, strings.products, &body).into_response())
+    Ok(layout::render_page(&session, strings.products, &body).into_response())
 }
 
 async fn load_product(session: &Session, product_param: &str) -> Result<Value, Error> {
     let number = path_id(product_param)?;
-    let found = session.query(move |connection| lookup(connection, &[number])).await?.pop();
+    let found =
+        session.query_ledger(move |connection| fetch_products_by_id(connection, &[number])).await?.pop();
     found.ok_or_else(|| {
         Error::not_found(fill!(session.messages().staff.no_product, product = format_id(number)))
     })
 }
 
 /// Renders a product's page. `actions` renders the forms that change the product.
-pub(super) async fn page(
+pub(super) async fn product_page(
     session: Session,
     product_param: String,
     actions: fn(&Session, &Value) -> Markup,
@@ -179,7 +193,7 @@ pub(super) async fn page(
     };
     let terms: Vec<(&String, &Value)> =
         product.as_object().into_iter().flatten().filter(|(name, _)| is_term(name)).collect();
-    let ledger = ledger(&product);
+    let ledger = product_ledger_code(&product);
     let columns = [TableColumn::Text(strings.term), TableColumn::Text(strings.setting)];
     let row = |(name, value): &(&String, &Value)| {
         vec![html! { (show::display_term(name)) }, html! { (format_term(ledger, name, value)) }]
@@ -188,23 +202,24 @@ pub(super) async fn page(
         terms.into_iter().partition(|(name, _)| defaults.contains(&name.as_str()));
     let open: Vec<String> = open.iter().map(|name| show::display_term(name)).collect();
     let body = html! {
-        p { (summary(strings, &product).terms) ". " (strings.version) " " (product["product_version"]) }
-        (toolbar(&[
+        p { (build_product_choice(strings, &product).terms) ". " (strings.version) " " (product["product_version"]) }
+        (render_toolbar(&[
             (format!("/console/schedule?product={product_param}"), strings.calculator),
             (format!("/console/portfolio?product={product_param}"), strings.portfolio),
         ]))
         (actions(&session, &product))
         h2 { (strings.fixed_by_product) }
-        (table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
-        details { summary { (strings.by_default) } (table(&columns, &by_default.iter().map(row).collect::<Vec<_>>())) }
+        details { summary { (strings.by_default) } (render_scrolling_table(&columns, &by_default.iter().map(row).collect::<Vec<_>>())) }
     };
-    Ok(layout::page(&session, &show::product_name(text(&product, "id")), &body).into_response())
+    Ok(layout::render_page(&session, &show::product_name(product_text_field(&product, "id")), &body)
+        .into_response())
 }
 
 /// Formats a term's value, with money in major units.
 fn format_term(ledger: u32, name: &str, value: &Value) -> String {
-    const MONEY: [&str; 7] = [
+    const MONEY_FIELD_NAMES: [&str; 7] = [
         "amount_min",
         "amount_max",
         "exposure",
@@ -215,7 +230,7 @@ fn format_term(ledger: u32, name: &str, value: &Value) -> String {
     ];
     let strings = &MessageCatalog::current().staff;
     match value {
-        Value::String(text) if MONEY.contains(&name) => {
+        Value::String(text) if MONEY_FIELD_NAMES.contains(&name) => {
             text.parse().map_or_else(|_| text.clone(), |minor| unsigned_money(ledger, minor))
         }
         Value::String(text)
@@ -241,7 +256,7 @@ fn format_term(ledger: u32, name: &str, value: &Value) -> String {
 }
 
 /// The calculator's default values. A product overrides them with its own terms.
-const DEFAULTS: [(&str, &str); 13] = [
+const CALCULATOR_DEFAULTS: [(&str, &str); 13] = [
     ("principal", "10000.00"),
     ("currency", "CNY"),
     ("rate", "7.2"),
@@ -262,7 +277,7 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
     let specified = |name: &str| -> Option<String> {
         let product = product?;
         let value = match name {
-            "currency" => Value::from(currency(ledger(product))),
+            "currency" => Value::from(currency(product_ledger_code(product))),
             "unit" | "every" => product["period"][name].clone(),
             "rate" => [&product["annual_rate"], &product["daily_rate"], &product["rate_min"]]
                 .into_iter()
@@ -272,7 +287,7 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
             "periods" if product["periods"].is_null() => product["periods_max"].clone(),
             "principal" => {
                 let minor = product["amount_max"].as_str()?.parse().ok()?;
-                Value::from(format_input(ledger(product), minor))
+                Value::from(format_input(product_ledger_code(product), minor))
             }
             _ => product[name].clone(),
         };
@@ -294,7 +309,7 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
         };
         (name, text)
     };
-    DEFAULTS.into_iter().map(value_of).collect()
+    CALCULATOR_DEFAULTS.into_iter().map(value_of).collect()
 }
 
 /// Builds the terms in the format that `fen schedule` accepts.
@@ -339,14 +354,14 @@ fn as_fields(value: &Value) -> Json<'_> {
     }
 }
 
-pub(super) async fn calculator(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageResult {
     let strings = &session.messages().staff;
     let product = match query_param(&query, "product") {
         "" => None,
         product_param => Some(load_product(&session, product_param).await?),
     };
-    let today = session.query(|connection| connection.day_end_status()).await?.business_date;
-    let today = today.map_or_else(|| "2026-03-02".to_owned(), show::date);
+    let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
+    let today = today.map_or_else(|| "2026-03-02".to_owned(), show::format_business_date);
     let fields = field_values(&query, product.as_ref(), &today);
     let calculated = as_terms(&fields, product.as_ref())
         .map_err(|error| (error.field, error.reason))
@@ -358,11 +373,11 @@ pub(super) async fn calculator(session: Session, query: PageQuery) -> PageResult
     let body = html! {
         (calculator_form(strings, &fields, query_param(&query, "product")))
         @match &calculated {
-            Ok((terms, currency, found)) => (result(strings, terms, *currency, found)),
-            Err((field, reason)) => (layout::message(Severity::Error, &html! { p role="alert" { b { (show::display_term(field)) } ": " (reason) } })),
+            Ok((terms, currency, found)) => (render_calculated_schedule(strings, terms, *currency, found)),
+            Err((field, reason)) => (layout::render_message(Severity::Error, &html! { p role="alert" { b { (show::display_term(field)) } ": " (reason) } })),
         }
     };
-    Ok(layout::page(&session, strings.calculator, &body).into_response())
+    Ok(layout::render_page(&session, strings.calculator, &body).into_response())
 }
 
 fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: &str) -> Markup {
@@ -372,31 +387,32 @@ fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: 
     let options = |names: Vec<&str>| -> Vec<(String, String)> {
         names.into_iter().map(|name| (name.to_owned(), show::display_term(name))).collect()
     };
-    let choice =
-        |label: &str, name: &str, names: Vec<&str>| layout::choice(label, name, &options(names), text(name));
+    let choice = |label: &str, name: &str, names: Vec<&str>| {
+        layout::render_select(label, name, &options(names), text(name))
+    };
     html! {
         form method="get" action="/console/schedule" {
             input type="hidden" name="calculate" value="1";
             @if !product.is_empty() { input type="hidden" name="product" value=(product); }
-            (layout::field(strings.amount, "principal", "text", text("principal")))
-            (layout::field(strings.currency, "currency", "text", text("currency")))
-            (layout::field(strings.rate_percent, "rate", "text", text("rate")))
+            (layout::render_required_field(strings.amount, "principal", "text", text("principal")))
+            (layout::render_required_field(strings.currency, "currency", "text", text("currency")))
+            (layout::render_required_field(strings.rate_percent, "rate", "text", text("rate")))
             (choice(strings.rate_per, "rate_per", vec!["year", "day"]))
-            (layout::field(strings.periods, "periods", "text", text("periods")))
-            (layout::field(strings.every, "every", "text", text("every")))
+            (layout::render_required_field(strings.periods, "periods", "text", text("periods")))
+            (layout::render_required_field(strings.every, "every", "text", text("every")))
             (choice(strings.period, "unit", vec!["day", "week", "month"]))
             (choice(strings.amortisation, "amortisation", Amortisation::ALL.iter().map(|each| each.name()).collect()))
             (choice(strings.interest, "interest", InterestMethod::ALL.iter().map(|each| each.name()).collect()))
             (choice(strings.accrual, "interest_accrual", Accrual::ALL.iter().map(|each| each.name()).collect()))
             (choice(strings.day_count, "day_count", DayCount::ALL.iter().map(|each| each.name()).collect()))
-            (layout::field(strings.disbursed_on, "disbursed_on", "date", text("disbursed_on")))
-            (layout::optional(strings.first_due_on, "first_due_on", "date", text("first_due_on")))
+            (layout::render_required_field(strings.disbursed_on, "disbursed_on", "date", text("disbursed_on")))
+            (layout::render_optional_field(strings.first_due_on, "first_due_on", "date", text("first_due_on")))
             button { (strings.calculate) }
         }
     }
 }
 
-fn result(strings: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Markup {
+fn render_calculated_schedule(strings: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Markup {
     let ledger = of.number();
     let sum = |money: Money| unsigned_money(ledger, money.get());
     let cost = annual_cost(terms, found)
@@ -424,13 +440,13 @@ fn result(strings: &Staff, terms: &Terms, of: Currency, found: &Schedule) -> Mar
     ];
     let rows = found.instalments.iter().map(|row| {
         let sums = [row.principal, row.interest, row.fees, row.total, row.outstanding];
-        let head = [html! { (row.n) }, show::day(row.due)];
+        let head = [html! { (row.n) }, show::render_date_cell(row.due)];
         head.into_iter().chain(sums.map(|money| html! { (sum(money)) })).collect()
     });
     html! {
-        (items(&metrics))
-        (charts::stacked(&Chart { title: strings.each_instalment, labels: &labels, series: &series,
+        (render_key_metrics(&metrics))
+        (charts::render_stacked_chart(&Chart { title: strings.each_instalment, labels: &labels, series: &series,
             format_value: &|value| money(ledger, value), has_table: true }))
-        (table(&columns, &rows.collect::<Vec<_>>()))
+        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }

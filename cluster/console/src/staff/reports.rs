@@ -8,15 +8,15 @@ mod roll_rates;
 mod vintages;
 
 use super::forms::PageResult;
-use super::loan_filter::{self, address};
+use super::loan_filter::{self, url_with_query_changes};
 use super::show::{self, PageQuery, query_param};
-use crate::components::tabs;
+use crate::components::render_tabs;
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::layout;
 use crate::route::get;
-use crate::session::{Session, Site};
-use crate::sum_cache::Freshness;
+use crate::session::{ConsoleState, Session};
+use crate::sum_cache::FreshnessPolicy;
 use axum::Router;
 use axum::response::IntoResponse;
 use fen_book::collections::GroupBy;
@@ -27,7 +27,7 @@ use fen_workflows::collections;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
-const PATH: &str = "/console/reports";
+const REPORTS_URL_PATH: &str = "/console/reports";
 
 /// The number of month-ends in a chart over time.
 const CHART_MONTHS: u32 = 12;
@@ -35,8 +35,10 @@ const CHART_MONTHS: u32 = 12;
 /// The number of past month-ends that can be selected.
 const SELECTABLE_MONTHS: usize = 60;
 
-pub(super) fn routes() -> Router<Site> {
-    Router::new().route("/console/dashboard", get(dashboard::page)).route(PATH, get(page))
+pub(super) fn routes() -> Router<ConsoleState> {
+    Router::new()
+        .route("/console/dashboard", get(dashboard::dashboard_page))
+        .route(REPORTS_URL_PATH, get(reports_page))
 }
 
 /// The reports that share the page and its filter.
@@ -47,7 +49,7 @@ enum RiskReport {
     Vintages,
 }
 
-async fn page(session: Session, query: PageQuery) -> PageResult {
+async fn reports_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let all = [
         (RiskReport::Quality, "", strings.quality),
@@ -59,28 +61,30 @@ async fn page(session: Session, query: PageQuery) -> PageResult {
     let by = GroupBy::ALL.into_iter().find(|by| by.name() == query_param(&query, "by")).unwrap_or_default();
     let as_of = show::query_day(&query, "as_of")?;
     let request = PortfolioQuery { filter: loan_filter::parse(&query)?, by, as_of, months: 0 };
-    let content = render(&session, report, request, address(PATH, &query, &[])).await?;
+    let content =
+        render(&session, report, request, url_with_query_changes(REPORTS_URL_PATH, &query, &[])).await?;
     let today = show::business_day(&session).await?;
     let mut dates = vec![(String::new(), strings.now.to_owned())];
     let month_ends =
         std::iter::successors(today.and_then(show::previous_month_end), |day| show::previous_month_end(*day));
     dates.extend(month_ends.take(SELECTABLE_MONTHS).map(|day| (day.to_string(), day.to_string())));
     let groups = GroupBy::ALL.map(|by| (by.name().to_owned(), group_heading(by).to_owned()));
-    let filter = loan_filter::fields(&session, &query).await;
-    let links =
-        all.map(|(other, name, title)| (address(PATH, &query, &[("report", name)]), title, other == report));
+    let filter = loan_filter::render_filter_fields(&session, &query).await;
+    let links = all.map(|(other, name, title)| {
+        (url_with_query_changes(REPORTS_URL_PATH, &query, &[("report", name)]), title, other == report)
+    });
     let body = html! {
-        (tabs(strings.portfolio_reports, &links))
-        form method="get" action=(PATH) {
+        (render_tabs(strings.portfolio_reports, &links))
+        form method="get" action=(REPORTS_URL_PATH) {
             input type="hidden" name="report" value=(name);
-            (layout::choice(staff.as_of, "as_of", &dates, query_param(&query, "as_of")))
-            (layout::choice(strings.group_by, "by", &groups, by.name()))
+            (layout::render_select(staff.as_of, "as_of", &dates, query_param(&query, "as_of")))
+            (layout::render_select(strings.group_by, "by", &groups, by.name()))
             (filter)
             button { (staff.show) }
         }
         (content)
     };
-    Ok(layout::page(&session, strings.portfolio_reports, &body).into_response())
+    Ok(layout::render_page(&session, strings.portfolio_reports, &body).into_response())
 }
 
 /// Runs and renders a report. `key` identifies the request in the cache.
@@ -90,10 +94,10 @@ async fn render(
     request: PortfolioQuery,
     key: String,
 ) -> Result<Markup, Error> {
-    let (by, freshness) = (request.by, Freshness::UntilChanged);
+    let (by, freshness) = (request.by, FreshnessPolicy::UntilChanged);
     Ok(match report {
         RiskReport::Quality => {
-            let found = session.sum(key, freshness, move |books| {
+            let found = session.cached_aggregate(key, freshness, move |books| {
                 let history = PortfolioQuery { by: GroupBy::Total, months: CHART_MONTHS, ..request.clone() };
                 Ok((
                     collections::portfolio_quality(books, request.clone())?,
@@ -105,13 +109,15 @@ async fn render(
             })
         }
         RiskReport::RollRates => {
-            let found =
-                session.sum(key, freshness, move |books| collections::roll_rates(books, request.clone()));
+            let found = session.cached_aggregate(key, freshness, move |books| {
+                collections::roll_rates(books, request.clone())
+            });
             show::cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
         }
         RiskReport::Vintages => {
-            let found =
-                session.sum(key, freshness, move |books| collections::vintage_curves(books, request.clone()));
+            let found = session.cached_aggregate(key, freshness, move |books| {
+                collections::vintage_curves(books, request.clone())
+            });
             show::cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))
         }
     })
@@ -154,7 +160,7 @@ fn bucket_name(name: &str) -> String {
 }
 
 /// Renders one section for each currency and group of a report's rows.
-fn sections<Row>(
+fn render_report_sections<Row>(
     by: GroupBy,
     rows: &[Row],
     key: fn(&Row) -> (u32, &str),
@@ -174,12 +180,12 @@ fn sections<Row>(
 }
 
 /// Formats a percentage of the API. A ratio without a denominator is shown as a dash.
-fn percent(value: Option<&str>) -> String {
+fn format_optional_percent(value: Option<&str>) -> String {
     value.map_or_else(|| "–".to_owned(), |value| format!("{} %", decimal(value)))
 }
 
 /// Converts a percentage of the API, such as `12.34`, to hundredths for a chart.
-fn hundredths(value: Option<&str>) -> i128 {
+fn parse_percent_hundredths(value: Option<&str>) -> i128 {
     let value = value.unwrap_or_default();
     let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
     format!("{whole}{fraction:0<2.2}").parse().unwrap_or(0)
@@ -200,6 +206,9 @@ mod tests {
 
     #[test]
     fn percentages_become_hundredths() {
-        assert_eq!([Some("12.34"), Some("7"), Some("0.5"), None].map(hundredths), [1_234, 700, 50, 0]);
+        assert_eq!(
+            [Some("12.34"), Some("7"), Some("0.5"), None].map(parse_percent_hundredths),
+            [1_234, 700, 50, 0]
+        );
     }
 }

@@ -3,7 +3,7 @@
 use super::access::attach_reason;
 use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    render_rejected_form_page, run_action,
 };
 use super::show::{self, path_id};
 use crate::i18n::{MessageCatalog, fill};
@@ -22,63 +22,63 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 /// The basis of a new reference rate. A fixed rate has the basis `year` or `day`.
-const REFERENCE: &str = "reference";
+const REFERENCE_RATE_BASIS: &str = "reference";
 
 /// Renders the form as an action on a product's page, if the user may submit it.
-pub(super) fn offered(session: &Session, product: &Value) -> Markup {
+pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Markup {
     let basis = if product["floating"].is_object() {
-        REFERENCE
+        REFERENCE_RATE_BASIS
     } else if product["daily_rate"].is_string() || product["rate_per"] == "day" {
         "day"
     } else {
         "year"
     };
     let id = product["id"].as_str().unwrap_or_default();
-    html! { @if session.may(Operation::PutProduct.permission()) {
-        details name="act" { summary { (session.messages().servicing.reprice) } (form(session, id, basis, FormInput::default())) }
+    html! { @if session.has_permission(Operation::PutProduct.permission()) {
+        details name="act" { summary { (session.messages().servicing.reprice) } (render_repricing_form(session, id, basis, FormInput::default())) }
     } }
 }
 
-fn form(session: &Session, product: &str, basis: &str, input: FormInput<'_>) -> Markup {
+fn render_repricing_form(session: &Session, product: &str, basis: &str, input: FormInput<'_>) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let bases = [("year", staff.a_year), ("day", staff.a_day)];
     let bases = bases.map(|(name, label)| (name.to_owned(), label.to_owned()));
     let fields = html! {
-        @if basis == REFERENCE {
+        @if basis == REFERENCE_RATE_BASIS {
             p.quiet { (strings.reprice_floating_help) }
-            input type="hidden" name="basis" value=(REFERENCE);
-            (input.field(strings.new_reference_rate, "rate", FieldKind::Decimal, ""))
+            input type="hidden" name="basis" value=(REFERENCE_RATE_BASIS);
+            (input.render_required_field(strings.new_reference_rate, "rate", FieldKind::Decimal, ""))
         } @else {
             p.quiet { (strings.reprice_fixed_help) }
-            (input.field(staff.rate_percent, "rate", FieldKind::Decimal, ""))
-            (input.choice(staff.rate_per, "basis", &bases, basis))
+            (input.render_required_field(staff.rate_percent, "rate", FieldKind::Decimal, ""))
+            (input.render_select(staff.rate_per, "basis", &bases, basis))
         }
-        (input.field(staff.from_day, "from", FieldKind::Date, ""))
-        (input.optional(staff.reason, "reason", FieldKind::Text, ""))
+        (input.render_required_field(staff.from_day, "from", FieldKind::Date, ""))
+        (input.render_optional_field(staff.reason, "reason", FieldKind::Text, ""))
         button { (strings.reprice) }
     };
-    layout::form(session, &format!("/console/products/{product}/reprice"), &fields)
+    layout::render_post_form(session, &format!("/console/products/{product}/reprice"), &fields)
 }
 
 /// Registers the product's next version, from the form's rate, basis and date. Returns the confirmation.
-fn reprice(
+fn reprice_product(
     books: &dyn Connection,
     id: u128,
     [rate, basis, from]: &[String; 3],
 ) -> Result<String, ActionError> {
     let messages = MessageCatalog::current();
-    let (percent, day) = (input::percent("rate", rate)?, forms::required_day(from, "from")?);
+    let (percent, day) = (input::parse_percent_field("rate", rate)?, forms::required_day(from, "from")?);
     let stored = books.products(vec![id])?.pop().flatten().and_then(|stored| stored.product);
     let mut product =
-        stored.ok_or_else(|| FormError::of("", fill!(messages.staff.no_product, product = id)))?;
+        stored.ok_or_else(|| FormError::for_field("", fill!(messages.staff.no_product, product = id)))?;
     let pricing = &mut product.pricing;
     match (basis.as_str(), pricing.floating) {
-        (REFERENCE, Some(floating)) => {
+        (REFERENCE_RATE_BASIS, Some(floating)) => {
             pricing.floating = Some(FloatingRate { reference: percent, from: day, ..floating });
         }
         ("year", None) => pricing.repricing = Some(Repricing { rate: Rate::annual(percent), from: day }),
         ("day", None) => pricing.repricing = Some(Repricing { rate: Rate::daily(percent), from: day }),
-        _ => return Err(FormError::of("", messages.servicing.rate_kind_changed).into()),
+        _ => return Err(FormError::for_field("", messages.servicing.rate_kind_changed).into()),
     }
     let Outcome { timestamp, status } = books.put_product(product)?;
     let outcome = check_outcome(CommandOutcome::from(&Outcome { timestamp, status: status.name() }))?;
@@ -92,10 +92,10 @@ pub(super) async fn submit(Path(product): Path<String>, posted: PostedForm) -> P
     if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
     }
-    let fields = ["rate", "basis", "from"].map(|name| posted.text(name).to_owned());
-    let result = run_action(session, move |books| reprice(books, id, &fields)).await;
+    let fields = ["rate", "basis", "from"].map(|name| posted.field_text(name).to_owned());
+    let result = run_action(session, move |books| reprice_product(books, id, &fields)).await;
     if let Err(error) = &result
-        && let Some(pending_approval) = attach_reason(session, error, posted.text("reason")).await
+        && let Some(pending_approval) = attach_reason(session, error, posted.field_text("reason")).await
     {
         return Ok(pending_approval);
     }
@@ -105,9 +105,15 @@ pub(super) async fn submit(Path(product): Path<String>, posted: PostedForm) -> P
             redirect_with_flash(session, &back, &message)
         }
         Err(error) => {
-            let (number, input) = (id.to_string(), FormInput::resubmitted(&posted, &error));
+            let (number, input) = (id.to_string(), FormInput::from_rejected_form(&posted, &error));
             let title = format!("{}: {}", session.messages().servicing.reprice, show::product_name(&number));
-            rejected(session, &title, &back, &error, &form(session, &number, posted.text("basis"), input))
+            render_rejected_form_page(
+                session,
+                &title,
+                &back,
+                &error,
+                &render_repricing_form(session, &number, posted.field_text("basis"), input),
+            )
         }
     })
 }

@@ -6,7 +6,7 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, TableColumn, list};
+use crate::layout::{self, TableColumn, render_stacking_table};
 use crate::session::Session;
 use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
@@ -41,7 +41,7 @@ struct SearchResults {
     files: Vec<BatchEntry>,
 }
 
-fn find(
+fn search_by_id(
     connection: &dyn Connection,
     text: &str,
     may_see_files: bool,
@@ -54,7 +54,7 @@ fn find(
     if number == 0 {
         return Ok(found);
     }
-    found.accounts = customer::accounts(connection, customer::customer_number(number))?;
+    found.accounts = customer::customer_accounts(connection, customer::customer_number(number))?;
     if found.accounts.is_empty() {
         found.accounts.extend(connection.account(AccountId::new(number))?);
     }
@@ -100,24 +100,24 @@ impl SearchResults {
     }
 }
 
-pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResult {
     let strings = &session.messages().staff;
     let text = query_param(&query, "q").to_owned();
     if text.is_empty() {
-        return Ok(layout::page(&session, strings.customers, &start(&session).await).into_response());
+        return Ok(layout::render_page(&session, strings.customers, &start(&session).await).into_response());
     }
     let search_text = text.clone();
-    let may_see_files = session.may(Permission::ReadFiles);
+    let may_see_files = session.has_permission(Permission::ReadFiles);
     let cursor = query_param(&query, "from").split_once('-').and_then(|(key, at)| {
         Some(SearchCursor { key: u128::from_str_radix(key, 16).ok()?, offset: at.parse().ok()? })
     });
     let found = if cursor.is_some() {
         SearchResults::default()
     } else {
-        session.query(move |connection| find(connection, &search_text, may_see_files)).await?
+        session.query_ledger(move |connection| search_by_id(connection, &search_text, may_see_files)).await?
     };
     let CustomerMatches { found: customers, missing_shards } =
-        if cursor.is_none() { by_name(&session, &text).await } else { CustomerMatches::default() };
+        if cursor.is_none() { search_customers(&session, &text).await } else { CustomerMatches::default() };
     let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     if let ([only], true) = (&customers[..], found.is_empty() && shards.is_empty()) {
         return Ok(Redirect::to(&format!("/console/customers/{}", only.customer)).into_response());
@@ -127,7 +127,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     }
     // Remittance texts are searched in their payment files.
     let text_matches = if found.is_empty() && customers.is_empty() && may_see_files {
-        by_text(&session, &text, cursor).await?
+        search_payment_texts(&session, &text, cursor).await?
     } else {
         TextMatches::default()
     };
@@ -137,8 +137,8 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
         @if !shards.is_empty() { p { (fill!(strings.search_is_incomplete, shards)) } }
         @if is_empty { p { (strings.no_results) } }
         @if !customers.is_empty() { h2 { (session.messages().people.found) } (customers_table(&session, &customers)) }
-        (results(&session, &found))
-        @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (texts(&session, &text_matches.payments)) }
+        (render_search_results(&session, &found))
+        @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_text_matches(&session, &text_matches.payments)) }
         @if let Some(SearchCursor { key, offset: at }) = text_matches.next {
             form method="get" action="/console/search" {
                 input type="hidden" name="q" value=(text);
@@ -148,11 +148,11 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
         }
         @if let Some(search_form) = &search_form { (search_form) }
     };
-    Ok(layout::page(&session, &fill!(strings.results_for, text), &body).into_response())
+    Ok(layout::render_page(&session, &fill!(strings.results_for, text), &body).into_response())
 }
 
 /// Finds customers by words in their name or by number. Returns none if the customer file does not respond.
-async fn by_name(session: &Session, text: &str) -> CustomerMatches {
+async fn search_customers(session: &Session, text: &str) -> CustomerMatches {
     let text = text.to_owned();
     let found = session.query_customers(move |file| file.search(&text, CUSTOMERS_MAX)).await;
     found.ok().flatten().unwrap_or_default()
@@ -161,16 +161,17 @@ async fn by_name(session: &Session, text: &str) -> CustomerMatches {
 fn customers_table(session: &Session, customers: &[FoundCustomer]) -> Markup {
     let strings = &session.messages().people;
     let fields = [DetailField::OtherName, DetailField::Identity, DetailField::Phone, DetailField::Address];
-    let columns =
-        [strings.name, strings.number].into_iter().chain(fields.map(|field| details::label(strings, field)));
+    let columns = [strings.name, strings.number]
+        .into_iter()
+        .chain(fields.map(|field| details::field_label(strings, field)));
     let columns: Vec<TableColumn<'_>> = columns.map(TableColumn::Text).collect();
     let row = |found: &FoundCustomer| {
         let page = format!("/console/customers/{}", found.customer);
-        let name = show::link(&page, found.details.get(DetailField::Name));
+        let name = show::render_link(&page, found.details.get(DetailField::Name));
         let texts = fields.map(|field| html! { (found.details.get(field)) });
         [name, html! { (found.customer) }].into_iter().chain(texts).collect()
     };
-    list(&columns, &customers.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &customers.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Matching payments with their remittance texts.
@@ -181,11 +182,15 @@ struct TextMatches {
 }
 
 /// Finds file payments whose texts contain all the given words, newest file first.
-async fn by_text(session: &Session, text: &str, from: Option<SearchCursor>) -> Result<TextMatches, Error> {
+async fn search_payment_texts(
+    session: &Session,
+    text: &str,
+    from: Option<SearchCursor>,
+) -> Result<TextMatches, Error> {
     let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.host.files_directory()) else {
         return Ok(TextMatches::default());
     };
-    let found = session.query(move |connection| {
+    let found = session.query_ledger(move |connection| {
         let mut files = connection.batches(None)?;
         files.sort_by_key(|entry| Reverse(entry.submitted_at));
         let keys: Vec<u128> = files.iter().map(|entry| entry.file.key).collect();
@@ -207,7 +212,7 @@ fn remittance_line(remittance: &RemittanceInfo) -> String {
     on_one_line(&all.filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join(", "))
 }
 
-fn texts(session: &Session, payments: &[(Transfer, String)]) -> Markup {
+fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Markup {
     let strings = &session.messages().staff;
     let columns = [
         TableColumn::Text(strings.payment),
@@ -218,14 +223,14 @@ fn texts(session: &Session, payments: &[(Transfer, String)]) -> Markup {
     ];
     let row = |(transfer, remittance): &(Transfer, String)| {
         vec![
-            show::transfer(transfer),
+            show::transfer_link(transfer),
             html! { (remittance) },
-            show::party(transfer.debit_account_id),
-            show::party(transfer.credit_account_id),
+            show::render_counterparty(transfer.debit_account_id),
+            show::render_counterparty(transfer.credit_account_id),
             html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
         ]
     };
-    list(&columns, &payments.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &payments.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Renders the customers page before any search.
@@ -235,33 +240,33 @@ pub(super) async fn start(session: &Session) -> Markup {
     html! {
         p { (strings.search_help) }
         form method="get" action="/console/search" {
-            (layout::field(strings.search_for, "q", "search", ""))
+            (layout::render_required_field(strings.search_for, "q", "search", ""))
             button { (session.messages().frame.search) }
         }
         (opening)
     }
 }
 
-fn results(session: &Session, found: &SearchResults) -> Markup {
+fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
     let strings = &session.messages().staff;
     let accounts: Vec<Vec<Markup>> = found.accounts.iter().map(account_row).collect();
     html! {
         @if !accounts.is_empty() {
             h2 { (strings.accounts) }
-            (list(&[TableColumn::Text(strings.customer), TableColumn::Text(strings.account), TableColumn::Number(strings.balance),
+            (render_stacking_table(&[TableColumn::Text(strings.customer), TableColumn::Text(strings.account), TableColumn::Number(strings.balance),
                 TableColumn::Text(strings.currency)], &accounts))
         }
-        @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan(loan)) } }
-        @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (transfers(session, &[*transfer])) }
-        @if !found.references.is_empty() { h2 { (strings.references) } (transfers(session, &found.references)) }
-        @if !found.files.is_empty() { h2 { (strings.files) } (super::files::list(session, &found.files)) }
+        @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan_link(loan)) } }
+        @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (render_transfers_table(session, &[*transfer])) }
+        @if !found.references.is_empty() { h2 { (strings.references) } (render_transfers_table(session, &found.references)) }
+        @if !found.files.is_empty() { h2 { (strings.files) } (super::files::render_files_table(session, &found.files)) }
     }
 }
 
 fn account_row(account: &Account) -> Vec<Markup> {
     let customer = customer::customer_number(account.id.get());
     vec![
-        show::customer(customer),
+        show::customer_link(customer),
         show::account_link(account.id),
         html! { (format_balance(account)) },
         html! { (currency(account.ledger.get())) },
@@ -269,7 +274,7 @@ fn account_row(account: &Account) -> Vec<Markup> {
 }
 
 /// Renders transfers as a table.
-pub(super) fn transfers(session: &Session, transfers: &[Transfer]) -> Markup {
+pub(super) fn render_transfers_table(session: &Session, transfers: &[Transfer]) -> Markup {
     let strings = &session.messages().staff;
     let columns = [
         TableColumn::Text(strings.payment),
@@ -280,12 +285,12 @@ pub(super) fn transfers(session: &Session, transfers: &[Transfer]) -> Markup {
     ];
     let row = |transfer: &Transfer| {
         vec![
-            show::transfer(transfer),
+            show::transfer_link(transfer),
             show::describe_transfer(transfer),
-            show::account(transfer.debit_account_id),
-            show::account(transfer.credit_account_id),
+            show::account_with_holder(transfer.debit_account_id),
+            show::account_with_holder(transfer.credit_account_id),
             html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
         ]
     };
-    list(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
+    render_stacking_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
 }

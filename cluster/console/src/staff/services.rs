@@ -2,7 +2,7 @@
 //! erasing a customer.
 //!
 //! Every method blocks, and sends its requests as the user, so they are authorised where they are executed.
-//! The exception is [`Services::file_report`], which reads the node's own copy of a file: its caller checks
+//! The exception is [`UserWorkflows::file_report`], which reads the node's own copy of a file: its caller checks
 //! the permission to read files.
 
 pub mod general_ledger;
@@ -20,7 +20,7 @@ use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::LedgerError;
 use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
-use fen_payments::uploads::Uploads;
+use fen_payments::uploads::UploadDirectory;
 use fen_workflows::customer::{self, UnsettledObligation};
 use fen_workflows::files::{PaymentFiles, PaymentFilesError};
 use fen_workflows::order::new_id;
@@ -44,7 +44,7 @@ pub struct ServiceError {
 }
 
 impl ServiceError {
-    fn invalid(message: impl Into<String>) -> Self {
+    fn invalid_request(message: impl Into<String>) -> Self {
         Self { code: ErrorCode::InvalidRequest, message: message.into() }
     }
 }
@@ -125,12 +125,12 @@ pub struct Download {
 }
 
 /// The workflows, on behalf of one user.
-pub struct Services {
+pub struct UserWorkflows {
     user: User,
     directory: Option<PathBuf>,
 }
 
-impl Services {
+impl UserWorkflows {
     /// Creates the workflows for a user and the directory of payment files and document settings.
     pub fn new(user: User, directory: Option<PathBuf>) -> Self {
         Self { user, directory }
@@ -139,8 +139,10 @@ impl Services {
     /// Erases a customer who has no balance and no open loan. Returns the nodes that have not erased them yet.
     pub fn erase_customer(&self, number: u64) -> Result<Vec<String>, ServiceError> {
         let books = &*self.user.books;
-        let obstacle = match customer::first_unsettled_obligation(books, &customer::accounts(books, number)?)?
-        {
+        let obstacle = match customer::first_unsettled_obligation(
+            books,
+            &customer::customer_accounts(books, number)?,
+        )? {
             Some(UnsettledObligation::Account(account)) => {
                 format!("account {account} has a balance or pending transfers")
             }
@@ -148,15 +150,15 @@ impl Services {
             None => {
                 let file = self.user.customers.as_deref();
                 return Ok(file
-                    .ok_or_else(|| ServiceError::invalid("there is no customer file"))?
+                    .ok_or_else(|| ServiceError::invalid_request("there is no customer file"))?
                     .erase(number)?);
             }
         };
-        Err(ServiceError::invalid(format!("customer {number} cannot be erased: {obstacle}")))
+        Err(ServiceError::invalid_request(format!("customer {number} cannot be erased: {obstacle}")))
     }
 
     /// Renders a document.
-    pub fn document(
+    pub fn render_document(
         &self,
         subject: DocumentSubject,
         format: DocumentFormat,
@@ -173,10 +175,12 @@ impl Services {
             language,
         };
         let document = match subject {
-            DocumentSubject::Statement(account, days) => source.statement(AccountId::new(account), days),
-            DocumentSubject::Schedule(loan) => source.schedule(loan),
-            DocumentSubject::Reminder(loan) => source.reminder(loan),
-            DocumentSubject::Receipt(payment) => source.receipt(TransferId::new(payment)),
+            DocumentSubject::Statement(account, days) => {
+                source.build_statement(AccountId::new(account), days)
+            }
+            DocumentSubject::Schedule(loan) => source.build_schedule(loan),
+            DocumentSubject::Reminder(loan) => source.build_reminder(loan),
+            DocumentSubject::Receipt(payment) => source.build_receipt(TransferId::new(payment)),
         }?;
         Ok(Download {
             name: format!("{}.{}", document.file_name, format.extension()),
@@ -188,7 +192,7 @@ impl Services {
     fn directory(&self) -> Result<&Path, ServiceError> {
         self.directory
             .as_deref()
-            .ok_or_else(|| ServiceError::invalid("this node does not store payment files"))
+            .ok_or_else(|| ServiceError::invalid_request("this node does not store payment files"))
     }
 
     fn payment_files(&self) -> Result<PaymentFiles<'_>, ServiceError> {
@@ -196,13 +200,13 @@ impl Services {
     }
 
     /// Returns all payment files, newest first.
-    pub fn files(&self) -> Result<Vec<BatchEntry>, ServiceError> {
+    pub fn list_payment_files(&self) -> Result<Vec<BatchEntry>, ServiceError> {
         Ok(self.payment_files()?.list_files()?)
     }
 
     /// Returns a payment file by its key.
-    pub fn file(&self, key: u128) -> Result<BatchEntry, ServiceError> {
-        Ok(self.payment_files()?.find(key)?)
+    pub fn find_payment_file(&self, key: u128) -> Result<BatchEntry, ServiceError> {
+        Ok(self.payment_files()?.find_by_key(key)?)
     }
 
     /// Submits a payment file under one of the bank's rule sets, and executes it if it needs no approval and
@@ -215,8 +219,9 @@ impl Services {
         duplicates: DuplicatePolicy,
     ) -> Result<BatchEntry, ServiceError> {
         let directory = self.directory()?;
-        let rules = load_rules(directory, rules).map_err(|error| ServiceError::invalid(error.message))?;
-        let (uploads, name) = (Uploads::in_dir(directory), new_id());
+        let rules =
+            load_rules(directory, rules).map_err(|error| ServiceError::invalid_request(error.message))?;
+        let (uploads, name) = (UploadDirectory::in_dir(directory), new_id());
         let (books, by) = (&*self.user.books, self.user.principal.as_str());
         let submitted = run_at_low_priority(|| {
             let _draft = lock_draft();
@@ -249,7 +254,7 @@ impl Services {
     /// Approves, cancels or resumes a payment file, and executes what is due if this node stores the file.
     pub fn apply_file_action(&self, key: u128, action: FileAction) -> Result<BatchEntry, ServiceError> {
         let (files, by) = (self.payment_files()?, self.user.principal.clone());
-        let known = files.find(key)?;
+        let known = files.find_by_key(key)?;
         let entry = match action {
             FileAction::Approve => files.send_command(&BatchOrder::Release { key, by })?,
             FileAction::Cancel => files.send_command(&BatchOrder::Cancel { key, by })?,
@@ -271,8 +276,8 @@ impl Services {
         let executed = run_at_low_priority(|| {
             let _execution = EXECUTION.lock().unwrap_or_else(PoisonError::into_inner);
             let files = PaymentFiles::new(&*connection, directory);
-            files.execute_due_items(&files.reload(entry)?)?;
-            files.reload(entry)
+            files.execute_due_items(&files.reload_entry(entry)?)?;
+            files.reload_entry(entry)
         });
         Ok(executed?)
     }
@@ -285,7 +290,7 @@ impl Services {
             ReportFormat::StatusReport => ("xml", "application/xml"),
         };
         let files = self.payment_files()?;
-        let content = files.report(&files.find(key)?, format)?;
+        let content = files.render_report(&files.find_by_key(key)?, format)?;
         Ok(Download { name: format!("{key:x}-report.{extension}"), media_type, content })
     }
 }

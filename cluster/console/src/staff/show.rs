@@ -1,11 +1,11 @@
 //! Renders accounts, transfers, loans and dates, with links to their pages.
 
 use crate::bank_settings::BankSettings;
-use crate::components::{Tone, badge};
+use crate::components::{StatusTone, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, Severity};
-use crate::names::name_of;
+use crate::names::name_placeholder;
 use crate::session::Session;
 use crate::sum_cache::CachedSum;
 use axum::extract::Query;
@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 const SHORT_SUFFIX_MAX: u128 = 999_999;
 
 /// The holder name for accounts whose ids have all ones in the upper half.
-const BANK: &str = "bank";
+const BANK_HOLDER_NAME: &str = "bank";
 
 /// The query string of a URL.
 pub(super) type PageQuery = Query<BTreeMap<String, String>>;
@@ -44,7 +44,7 @@ pub(super) fn query_day(query: &PageQuery, name: &str) -> Result<Option<Day>, Er
 
 /// Fetches the business date. Returns `None` if the ledger has none yet.
 pub(super) async fn business_day(session: &Session) -> Result<Option<Day>, Error> {
-    let status = session.query(|connection| connection.day_end_status()).await?;
+    let status = session.query_ledger(|connection| connection.day_end_status()).await?;
     Ok(status.business_date.and_then(|date| Day::from_number(date.get())))
 }
 
@@ -64,7 +64,7 @@ pub(super) fn path_id(text: &str) -> Result<u128, Error> {
 pub(super) fn name(account: u128) -> String {
     let (customer, suffix) = (account >> 64, account & u128::from(u64::MAX));
     if customer == u128::from(u64::MAX) {
-        return format!("{BANK}/{suffix}");
+        return format!("{BANK_HOLDER_NAME}/{suffix}");
     }
     if customer > 0 && (1..=SHORT_SUFFIX_MAX).contains(&suffix) {
         format!("{customer}/{suffix}")
@@ -75,7 +75,7 @@ pub(super) fn name(account: u128) -> String {
 
 /// Parses an id, including the form that [`name`] writes.
 pub(super) fn read(text: &str) -> Result<u128, String> {
-    let bank = text.split_once('/').filter(|(name, _)| *name == BANK);
+    let bank = text.split_once('/').filter(|(name, _)| *name == BANK_HOLDER_NAME);
     if let Some(suffix) = bank.and_then(|(_, suffix)| suffix.parse::<u64>().ok()) {
         return Ok(u128::from(u64::MAX) << 64 | u128::from(suffix));
     }
@@ -87,34 +87,37 @@ pub(super) fn read(text: &str) -> Result<u128, String> {
     }
 }
 
-pub(super) fn link(to: &str, label: &str) -> Markup {
+pub(super) fn render_link(to: &str, label: &str) -> Markup {
     html! { a href=(to) { (label) } }
 }
 
 /// Renders an account with its holder's name, or the role of a control account.
-pub(super) fn account(account: AccountId) -> Markup {
+pub(super) fn account_with_holder(account: AccountId) -> Markup {
     let holder = customer::customer_number(account.get());
     let is_customer_account =
         fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
     html! {
         (account_link(account))
-        @if is_customer_account && holder != u64::MAX { (name_of(holder)) }
+        @if is_customer_account && holder != u64::MAX { (name_placeholder(holder)) }
     }
 }
 
 /// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
 /// be read.
 pub(super) async fn account_summary(session: &Session, number: u128) -> Markup {
-    let found =
-        session.query(move |connection| connection.account(AccountId::new(number))).await.ok().flatten();
+    let found = session
+        .query_ledger(move |connection| connection.account(AccountId::new(number)))
+        .await
+        .ok()
+        .flatten();
     html! { @if let Some(found) = found {
-        p { (account(found.id)) ": " (session.messages().staff.balance) " " b { (format_balance(&found)) " " (currency(found.ledger.get())) } }
+        p { (account_with_holder(found.id)) ": " (session.messages().staff.balance) " " b { (format_balance(&found)) " " (currency(found.ledger.get())) } }
     } }
 }
 
 /// Renders a message from the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`,
 /// adding the names of the customers that it mentions.
-pub(super) fn with_names(message: &str) -> Markup {
+pub(super) fn message_with_customer_names(message: &str) -> Markup {
     let tokens: Vec<&str> = message.split(' ').collect();
     let customer_at = |index: usize| {
         let before = index.checked_sub(1).map(|before| tokens[before]);
@@ -126,7 +129,7 @@ pub(super) fn with_names(message: &str) -> Markup {
         @for (index, token) in tokens.iter().enumerate() {
             @if index > 0 { " " }
             (token)
-            @if let Some(customer) = customer_at(index) { (name_of(customer)) }
+            @if let Some(customer) = customer_at(index) { (name_placeholder(customer)) }
         }
     }
 }
@@ -135,17 +138,17 @@ pub(super) fn with_names(message: &str) -> Markup {
 pub(super) fn account_link(account: AccountId) -> Markup {
     match fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)) {
         Some(role) => html! { (display_term(role)) },
-        None => link(&format!("/console/accounts/{}", format_id(account.get())), &name(account.get())),
+        None => render_link(&format!("/console/accounts/{}", format_id(account.get())), &name(account.get())),
     }
 }
 
 /// Renders a customer with their name.
-pub(super) fn customer(number: u64) -> Markup {
-    html! { (link(&format!("/console/customers/{number}"), &number.to_string())) (name_of(number)) }
+pub(super) fn customer_link(number: u64) -> Markup {
+    html! { (render_link(&format!("/console/customers/{number}"), &number.to_string())) (name_placeholder(number)) }
 }
 
-pub(super) fn loan(loan: u128) -> Markup {
-    link(&format!("/console/loans/{}", format_id(loan)), &format_id(loan))
+pub(super) fn loan_link(loan: u128) -> Markup {
+    render_link(&format!("/console/loans/{}", format_id(loan)), &format_id(loan))
 }
 
 /// Returns a loan product's name, or its number if the bank has not named it.
@@ -155,46 +158,46 @@ pub(super) fn product_name(product: &str) -> String {
 }
 
 /// Renders a link to a loan product.
-pub(super) fn product(product: &str) -> Markup {
-    link(&format!("/console/products/{product}"), &product_name(product))
+pub(super) fn product_link(product: &str) -> Markup {
+    render_link(&format!("/console/products/{product}"), &product_name(product))
 }
 
 /// Renders the problems in the bank's settings files, if there are any.
 pub(super) fn settings_errors() -> Markup {
     let settings = BankSettings::current();
     html! { @if !settings.errors.is_empty() {
-        (layout::message(Severity::Warning, &html! { @for error in &settings.errors { p { (error) } } }))
+        (layout::render_message(Severity::Warning, &html! { @for error in &settings.errors { p { (error) } } }))
     } }
 }
 
 /// Renders a risk class or another status of the API as a badge.
-pub(super) fn status(name: &str) -> Markup {
-    badge(Tone::of_status(name), &display_term(name))
+pub(super) fn status_badge(name: &str) -> Markup {
+    render_badge(StatusTone::from_status_name(name), &display_term(name))
 }
 
 /// Renders the days past due as a badge.
-pub(super) fn arrears(days_past_due: u32) -> Markup {
+pub(super) fn arrears_badge(days_past_due: u32) -> Markup {
     let strings = &MessageCatalog::current().staff;
     let text = match days_past_due {
         0 => strings.up_to_date.to_owned(),
         1 => strings.one_day_past_due.to_owned(),
         _ => fill!(strings.days_past_due, days_past_due),
     };
-    badge(Tone::of_days_past_due(days_past_due), &text)
+    render_badge(StatusTone::of_days_past_due(days_past_due), &text)
 }
 
 /// Renders a loan's status as a badge: its arrears while it is active, and otherwise its state.
 pub(super) fn loan_status(loan: &LoanResponse) -> Markup {
-    if loan.state == "active" { arrears(loan.days_past_due) } else { status(&loan.state) }
+    if loan.state == "active" { arrears_badge(loan.days_past_due) } else { status_badge(&loan.state) }
 }
 
 /// Renders a section that could not be loaded, so that the rest of its page remains usable.
 pub(super) fn unavailable_section(error: &Error) -> Markup {
-    layout::message(Severity::Warning, &html! { p { (error.message()) } })
+    layout::render_message(Severity::Warning, &html! { p { (error.message()) } })
 }
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
-pub(super) fn transfer(transfer: &Transfer) -> Markup {
+pub(super) fn transfer_link(transfer: &Transfer) -> Markup {
     let name = format_id(transfer.id.get());
     // Long ids are not useful to display.
     let strings = &MessageCatalog::current().staff;
@@ -209,21 +212,21 @@ pub(super) fn transfer(transfer: &Transfer) -> Markup {
     }
 }
 
-pub(super) fn date(date: BusinessDate) -> String {
+pub(super) fn format_business_date(date: BusinessDate) -> String {
     Day::from_number(date.get()).map_or_else(String::new, |day| day.to_string())
 }
 
 /// Renders a date in a table column, without line breaks on narrow screens.
-pub(super) fn day(day: impl std::fmt::Display) -> Markup {
+pub(super) fn render_date_cell(day: impl std::fmt::Display) -> Markup {
     html! { span.day { (day) } }
 }
 
 /// Renders a payment's counterparty. For a loan payment this is the bank.
-pub(super) fn party(party: AccountId) -> Markup {
+pub(super) fn render_counterparty(party: AccountId) -> Markup {
     if fen_ledger::control_role(party).is_some() {
         return html! { (MessageCatalog::current().staff.banks_loans) };
     }
-    account(party)
+    account_with_holder(party)
 }
 
 /// Renders an aggregate over all accounts or loans. While newer values are being computed, the page shows a
@@ -234,7 +237,7 @@ pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnO
     html! {
         div id=(id) data-live=[sum.is_refreshing.then_some("soon")] {
             @if sum.is_refreshing {
-                (layout::message(Severity::Warning, &html! { p role="status" {
+                (layout::render_message(Severity::Warning, &html! { p role="status" {
                     @if sum.value_with_age.is_some() { (fill!(strings.refreshing, seconds)) } @else { (strings.calculating) }
                 } }))
                 noscript { meta http-equiv="refresh" content="2"; }
@@ -252,7 +255,7 @@ pub(super) fn display_term(name: &str) -> String {
 }
 
 /// Formats a loan's price, such as `12 % a year; annualised cost 12.68 %`. Empty if the loan has no rate.
-pub(super) fn price(loan: &LoanResponse) -> String {
+pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
     let strings = &MessageCatalog::current().staff;
     let (Some(rate), Some(per)) = (&loan.rate, &loan.rate_per) else { return String::new() };
     let per = match per.as_str() {
@@ -271,7 +274,7 @@ fn describe_external(transfer: &Transfer) -> Option<Markup> {
         return interbank::describe_card_payment(transfer).map(|name| html! { (display_term(name)) });
     };
     let (text, settings) = (format!("{} {payment}", display_term(name)), BankSettings::current());
-    let linked = settings.interbank_url().map(|url| link(&format!("{url}/payments/{payment}"), &text));
+    let linked = settings.interbank_url().map(|url| render_link(&format!("{url}/payments/{payment}"), &text));
     Some(linked.unwrap_or_else(|| html! { (text) }))
 }
 
@@ -279,8 +282,10 @@ fn describe_external(transfer: &Transfer) -> Option<Markup> {
 /// was paid.
 pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff);
-    let reservation =
-        link(&format!("/console/transfers/{}", format_id(transfer.pending_id.get())), strings.reservation);
+    let reservation = render_link(
+        &format!("/console/transfers/{}", format_id(transfer.pending_id.get())),
+        strings.reservation,
+    );
     let external = describe_external(transfer);
     if flags.contains(TransferFlags::PENDING) {
         html! { (strings.reserved) @if let Some(external) = external { ": " (external) } }
@@ -292,15 +297,17 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         html! { (strings.released) " " (reservation) }
     } else if let Some(event) = fen_ledger::loan_posting(transfer) {
-        let paid_component =
-            [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(component);
+        let paid_component = [transfer.debit_account_id, transfer.credit_account_id]
+            .into_iter()
+            .find_map(loan_component_label);
         html! {
-            (strings.loan) " " (loan(transfer.user_data_128)) " " (display_term(event))
+            (strings.loan) " " (loan_link(transfer.user_data_128)) " " (display_term(event))
             @if let Some(paid_component) = paid_component { ": " (paid_component) }
         }
     } else if let Some(posting) = fen_ledger::deposit_posting(transfer) {
-        let paid_component =
-            [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(component);
+        let paid_component = [transfer.debit_account_id, transfer.credit_account_id]
+            .into_iter()
+            .find_map(loan_component_label);
         html! { (display_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
     } else if let Some(event) = fen_ledger::receivable_posting(transfer) {
         html! { (strings.receivable) " " (format_id(transfer.user_data_128)) " " (display_term(event)) }
@@ -322,7 +329,7 @@ pub(super) fn requester_name(name: Option<&str>) -> &str {
 }
 
 /// Returns the loan component that a control account represents.
-pub(super) fn component(account: AccountId) -> Option<&'static str> {
+pub(super) fn loan_component_label(account: AccountId) -> Option<&'static str> {
     let strings = &MessageCatalog::current().staff;
     Some(match fen_ledger::control_role(account)? {
         "principal" => strings.principal,

@@ -1,19 +1,19 @@
 //! Standing instructions of an account: recurring payments that run until they are cancelled.
 
 use super::files::{self, acting_user, user_field, with_payment_files};
-use super::forms::{self, FieldKind, FormError, FormInput, PageResult, rejected};
+use super::forms::{self, FieldKind, FormError, FormInput, PageResult, render_rejected_form_page};
 use super::payee;
 use super::show::{self, path_id};
 use crate::error::Error;
 use crate::i18n::{People, fill};
-use crate::layout::{self, TableColumn, list};
+use crate::layout::{self, TableColumn, render_stacking_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::AccountId;
 use fen_book::payment_files::{Instruction, Which};
-use fen_payments::uploads::Uploads;
+use fen_payments::uploads::UploadDirectory;
 use fen_terms::shown::currency;
 use fen_terms::{Day, Period, PeriodUnit};
 use fen_workflows::files::{PaymentFilesError, Recurrence};
@@ -41,15 +41,15 @@ fn frequency_label(labels: &People, name: &str) -> &'static str {
 
 /// Returns whether the user may create standing instructions in this console.
 pub(super) fn may_create(session: &Session) -> bool {
-    session.may(Permission::SubmitFiles) && session.host.files_directory().is_some()
+    session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some()
 }
 
 /// Returns the active standing instructions of an account, or none if they cannot be read.
 pub(super) async fn active_instructions(session: &Session, account: AccountId) -> Vec<Instruction> {
-    if !session.may(Permission::ReadFiles) {
+    if !session.has_permission(Permission::ReadFiles) {
         return Vec::new();
     }
-    let listing = session.query(|books| books.standing(Which::All)).await.unwrap_or_default();
+    let listing = session.query_ledger(|books| books.standing(Which::All)).await.unwrap_or_default();
     let is_open = |instruction: &Instruction| {
         instruction.cancelled_by.is_empty() && instruction.next_after(listing.begun).is_some()
     };
@@ -86,47 +86,56 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
         let action =
             format!("/console/accounts/{}/standing/cancel", format_id(instruction.debit_account_id.get()));
         vec![
-            show::party(instruction.credit_account_id),
+            show::render_counterparty(instruction.credit_account_id),
             html! { (amount.unwrap_or_default()) },
             html! { (period.map_or("", |(name, ..)| frequency_label(labels, name))) },
-            show::day(show::date(instruction.first_on)),
-            html! { @if may_create(session) { (layout::form(session, &action, &cancel)) } },
+            show::render_date_cell(show::format_business_date(instruction.first_on)),
+            html! { @if may_create(session) { (layout::render_post_form(session, &action, &cancel)) } },
         ]
     };
-    html! { h2 { (labels.standing_instructions) } (list(&columns, &instructions.iter().map(row).collect::<Vec<_>>())) }
+    html! { h2 { (labels.standing_instructions) } (render_stacking_table(&columns, &instructions.iter().map(row).collect::<Vec<_>>())) }
 }
 
-pub(super) fn form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
+pub(super) fn render_standing_order_form(
+    session: &Session,
+    account: &str,
+    ledger: u32,
+    input: FormInput<'_>,
+) -> Markup {
     let (labels, staff) = (&session.messages().people, &session.messages().staff);
     let choices = FREQUENCIES.map(|(name, ..)| (name.to_owned(), frequency_label(labels, name).to_owned()));
     let fields = html! {
         input type="hidden" name="ledger" value=(ledger);
-        (input.field(labels.payee, "to", FieldKind::Text, ""))
-        (input.field(staff.amount, "amount", FieldKind::Amount(ledger), ""))
-        (input.optional(labels.purpose, "purpose", FieldKind::Text, ""))
-        (input.choice(labels.frequency, "every", &choices, "month"))
-        (input.optional(labels.first_payment, "from", FieldKind::Date, ""))
-        (input.optional(labels.last_payment, "until", FieldKind::Date, ""))
+        (input.render_required_field(labels.payee, "to", FieldKind::Text, ""))
+        (input.render_required_field(staff.amount, "amount", FieldKind::Amount(ledger), ""))
+        (input.render_optional_field(labels.purpose, "purpose", FieldKind::Text, ""))
+        (input.render_select(labels.frequency, "every", &choices, "month"))
+        (input.render_optional_field(labels.first_payment, "from", FieldKind::Date, ""))
+        (input.render_optional_field(labels.last_payment, "until", FieldKind::Date, ""))
         (user_field(session))
         button { (labels.standing_create) }
     };
-    layout::form(session, &format!("/console/accounts/{account}/standing"), &fields)
+    layout::render_post_form(session, &format!("/console/accounts/{account}/standing"), &fields)
 }
 
 /// Builds the instruction as a payment file item, together with its recurrence.
-fn item(posted: &PostedForm, from: u128, to: u128) -> Result<(String, Recurrence), FormError> {
-    let ledger: u32 = posted.number("ledger").unwrap_or(0);
-    let amount = forms::amount(posted.text("amount"), "amount", ledger)?;
+fn build_standing_order_item(
+    posted: &PostedForm,
+    from: u128,
+    to: u128,
+) -> Result<(String, Recurrence), FormError> {
+    let ledger: u32 = posted.parse_number("ledger").unwrap_or(0);
+    let amount = forms::parse_positive_amount(posted.field_text("amount"), "amount", ledger)?;
     let name = format!("SI-{}", short_number(posted.id().unwrap_or_default()));
     let header = json!({"message_id": name, "initiator": "console"});
     let item = json!({"id": name, "act": "transfer", "debit_account": from.to_string(), "credit_account": to.to_string(),
-        "amount": format_input(ledger, amount), "currency": currency(ledger), "remittance": posted.text("purpose")});
+        "amount": format_input(ledger, amount), "currency": currency(ledger), "remittance": posted.field_text("purpose")});
     let frequency =
-        FREQUENCIES.iter().find(|(name, ..)| *name == posted.text("every")).unwrap_or(&FREQUENCIES[0]);
+        FREQUENCIES.iter().find(|(name, ..)| *name == posted.field_text("every")).unwrap_or(&FREQUENCIES[0]);
     let recurring = Recurrence {
         every: Period { unit: frequency.1, every: frequency.2 },
-        from: forms::day(posted.text("from"), "from")?,
-        until: forms::day(posted.text("until"), "until")?,
+        from: forms::parse_optional_date(posted.field_text("from"), "from")?,
+        until: forms::parse_optional_date(posted.field_text("until"), "until")?,
         by: acting_user(posted),
     };
     Ok((format!("{header}\n{item}\n"), recurring))
@@ -136,22 +145,23 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
     let (session, labels) = (&posted.session, &posted.session.messages().people);
     let (from, name) = (path_id(&account)?, posted.id()?);
     let back_url = format!("/console/accounts/{}", format_id(from));
-    let parsed = payee::resolve(&posted).await?.and_then(|to| Ok((to, item(&posted, from, to)?)));
+    let parsed = payee::resolve_payee_account(&posted)
+        .await?
+        .and_then(|to| Ok((to, build_standing_order_item(&posted, from, to)?)));
     let reject = async |invalid: &FormError| {
-        let ledger = posted.number("ledger").unwrap_or(0);
+        let ledger = posted.parse_number("ledger").unwrap_or(0);
         let payer = show::account_summary(session, from).await;
-        let form =
-            html! { (payer) (form(session, &account, ledger, FormInput::resubmitted(&posted, invalid))) };
-        Ok(rejected(session, labels.standing_new, &back_url, invalid, &form))
+        let form = html! { (payer) (render_standing_order_form(session, &account, ledger, FormInput::from_rejected_form(&posted, invalid))) };
+        Ok(render_rejected_form_page(session, labels.standing_new, &back_url, invalid, &form))
     };
     let (to, (text, recurring)) = match parsed {
         Ok(parsed) => parsed,
         Err(invalid) => return reject(&invalid).await,
     };
-    let directory = files::directory(session)?;
+    let directory = files::files_directory(session)?;
     let import_rules =
         files::load_rules(&directory, "").map_err(|invalid| Error::bad_request(invalid.message))?;
-    let uploads = Uploads::in_dir(&directory);
+    let uploads = UploadDirectory::in_dir(&directory);
     let from_day = recurring.from.map(|day: Day| day.to_string());
     let result = with_payment_files(session, directory, move |bank| {
         let path = uploads.store(name, text.as_bytes());
@@ -173,26 +183,26 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
                     &format!("{confirmation} {}", from_day.unwrap_or_default()),
                 ))
             }
-            Some((_, reason)) => reject(&FormError::of("", reason.clone())).await,
+            Some((_, reason)) => reject(&FormError::for_field("", reason.clone())).await,
         },
-        Err(error) => reject(&FormError::of("", error.to_string())).await,
+        Err(error) => reject(&FormError::for_field("", error.to_string())).await,
     }
 }
 
-pub(super) async fn cancel(Path(account): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn cancel_standing_order(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().people);
     let (name, by, directory) =
-        (posted.text("name").to_owned(), acting_user(&posted), files::directory(session)?);
+        (posted.field_text("name").to_owned(), acting_user(&posted), files::files_directory(session)?);
     let cancelled =
         with_payment_files(session, directory, move |bank| bank.cancel_standing(&name, &by)).await?;
     let back_url = format!("/console/accounts/{}", format_id(path_id(&account)?));
     match cancelled {
         Ok(_) => Ok(redirect_with_flash(session, &back_url, labels.standing_cancelled)),
-        Err(error) => Ok(rejected(
+        Err(error) => Ok(render_rejected_form_page(
             session,
             labels.standing_instructions,
             &back_url,
-            &FormError::of("", error.to_string()),
+            &FormError::for_field("", error.to_string()),
             &html! {},
         )),
     }

@@ -3,8 +3,8 @@
 use super::cash;
 use super::documents;
 use super::forms::{
-    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
-    run_action,
+    self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    render_rejected_form_page, run_action,
 };
 use super::payee;
 use super::payment_forms::reservation_forms;
@@ -12,8 +12,8 @@ use super::payment_forms::{pay_form, reserve_form};
 use super::show::format_timestamp;
 use super::show::{self, path_id};
 use crate::error::Error;
-use crate::i18n::{MessageCatalog, Template, fill};
-use crate::layout::{self, items};
+use crate::i18n::{MessageCatalog, MessageTemplate, fill};
+use crate::layout::{self, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -48,27 +48,36 @@ impl PaymentInput {
         (from, to): (u128, u128),
         reservation_timeout: Option<u64>,
     ) -> Result<Self, FormError> {
-        let reference = if posted.text("reference").is_empty() { 0 } else { forms::id(posted, "reference")? };
+        let reference =
+            if posted.field_text("reference").is_empty() { 0 } else { forms::id(posted, "reference")? };
         let id = posted.id().unwrap_or_default();
-        Ok(Self { id, from, to, amount: posted.text("amount").to_owned(), reference, reservation_timeout })
+        Ok(Self {
+            id,
+            from,
+            to,
+            amount: posted.field_text("amount").to_owned(),
+            reference,
+            reservation_timeout,
+        })
     }
 
     fn send(&self, connection: &dyn Connection) -> Result<(PaymentOrder, CommandOutcome), ActionError> {
         let labels = &MessageCatalog::current().staff;
         let account = |number: u128, field: &str| -> Result<fen_book::Account, ActionError> {
             let found = connection.account(AccountId::new(number))?;
-            Ok(found
-                .ok_or_else(|| FormError::of(field, fill!(labels.no_account, account = format_id(number))))?)
+            Ok(found.ok_or_else(|| {
+                FormError::for_field(field, fill!(labels.no_account, account = format_id(number)))
+            })?)
         };
         let ledger = account(self.from, "from")?.ledger;
         if account(self.to, "to")?.ledger != ledger {
-            return Err(FormError::of("to", labels.other_currency).into());
+            return Err(FormError::for_field("to", labels.other_currency).into());
         }
         let payment = PaymentOrder {
             id: self.id,
             from: self.from,
             to: self.to,
-            amount: forms::amount(&self.amount, "amount", ledger.get())?,
+            amount: forms::parse_positive_amount(&self.amount, "amount", ledger.get())?,
             ledger: ledger.get(),
             code: MANUAL_PAYMENT_CODE,
             reference: self.reference,
@@ -96,20 +105,24 @@ async fn send(
     }
 }
 
-pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
     let payer = path_id(&from)?;
-    let payee_id = payee::resolve(&posted).await?;
-    let minor = forms::amount(posted.text("amount"), "amount", posted.number("ledger").unwrap_or(0));
-    let needs_confirmation = session.may(Permission::Pay) && !forms::is_confirmed(&posted);
+    let payee_id = payee::resolve_payee_account(&posted).await?;
+    let minor = forms::parse_positive_amount(
+        posted.field_text("amount"),
+        "amount",
+        posted.parse_number("ledger").unwrap_or(0),
+    );
+    let needs_confirmation = session.has_permission(Permission::Pay) && !forms::is_confirmed(&posted);
     if let (Ok(to), Ok(minor), true) = (&payee_id, minor, needs_confirmation) {
-        let warnings = payee::warnings(session, payer, *to).await?;
+        let warnings = payee::new_payee_warnings(session, payer, *to).await?;
         let pages = (format!("/console/accounts/{from}/pay"), format!("/console/accounts/{from}"));
-        let formatted_amount = show::money(posted.number("ledger").unwrap_or(0), minor);
-        let summary = items(&[
+        let formatted_amount = show::money(posted.parse_number("ledger").unwrap_or(0), minor);
+        let summary = render_key_metrics(&[
             (labels.amount, html! { (formatted_amount) }),
-            (labels.from, show::account(AccountId::new(payer))),
-            (labels.to, show::account(AccountId::new(*to))),
+            (labels.from, show::account_with_holder(AccountId::new(payer))),
+            (labels.to, show::account_with_holder(AccountId::new(*to))),
         ]);
         if let Some(confirmation) = forms::confirm_first(&posted, (&pages.0, &pages.1), (&summary, &warnings))
         {
@@ -125,49 +138,56 @@ pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageRes
         payee::save_purpose(&posted, payer, payment_id).await?;
     }
     let result = result?;
-    respond(&posted, &from, result, labels.paid, |input, ledger| {
+    respond_to_payment_form(&posted, &from, result, labels.paid, |input, ledger| {
         (labels.pay, pay_form(session, &from, ledger, input))
     })
     .await
 }
 
 /// Handles a cash deposit or withdrawal.
-pub(super) async fn cash(Path(account): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
-    let (account_id, direction) = (path_id(&account)?, posted.text("way"));
+    let (account_id, direction) = (path_id(&account)?, posted.field_text("way"));
     let parties = forms::id(&posted, "cash")
         .map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
     let payment_input = parties.and_then(|parties| PaymentInput::from_form(&posted, parties, None));
     let result = send(&posted, payment_input).await?;
-    let choices = cash::choices(session, posted.number("ledger").unwrap_or(0)).await;
-    respond(&posted, &account, result, labels.paid, |input, ledger| {
-        (cash::title(session, direction), cash::form(session, (&account, ledger, direction), &choices, input))
+    let choices = cash::internal_account_choices(session, posted.parse_number("ledger").unwrap_or(0)).await;
+    respond_to_payment_form(&posted, &account, result, labels.paid, |input, ledger| {
+        (
+            cash::cash_form_title(session, direction),
+            cash::render_cash_form(session, (&account, ledger, direction), &choices, input),
+        )
     })
     .await
 }
 
-pub(super) async fn reserve(Path(from): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
-    let hours = match posted.text("hours") {
+    let hours = match posted.field_text("hours") {
         "" => Ok(0),
-        hours => hours.parse::<u32>().map_err(|_| FormError::of("hours", labels.invalid_count)),
+        hours => hours.parse::<u32>().map_err(|_| FormError::for_field("hours", labels.invalid_count)),
     };
     let from_id = path_id(&from)?;
-    let payee_id = payee::resolve(&posted).await?;
+    let payee_id = payee::resolve_payee_account(&posted).await?;
     let payment_input = hours.and_then(|hours| {
         PaymentInput::from_form(&posted, (from_id, payee_id?), Some(u64::from(hours) * 3_600))
     });
-    respond(&posted, &from, send(&posted, payment_input).await?, labels.reserved_for, |input, ledger| {
-        (labels.reserve, reserve_form(session, &from, ledger, input))
-    })
+    respond_to_payment_form(
+        &posted,
+        &from,
+        send(&posted, payment_input).await?,
+        labels.reserved_for,
+        |input, ledger| (labels.reserve, reserve_form(session, &from, ledger, input)),
+    )
     .await
 }
 
-async fn respond(
+async fn respond_to_payment_form(
     posted: &PostedForm,
     from: &str,
     result: Result<(PaymentOrder, CommandOutcome), FormError>,
-    template: Template,
+    template: MessageTemplate,
     form: impl for<'t> FnOnce(FormInput<'t>, u32) -> (&'static str, Markup),
 ) -> PageResult {
     match result {
@@ -183,25 +203,31 @@ async fn respond(
             Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
         }
         Err(invalid) => {
-            let ledger = posted.number("ledger").unwrap_or(0);
-            let (title, form) = form(FormInput::resubmitted(posted, &invalid), ledger);
+            let ledger = posted.parse_number("ledger").unwrap_or(0);
+            let (title, form) = form(FormInput::from_rejected_form(posted, &invalid), ledger);
             let form = html! { (show::account_summary(&posted.session, path_id(from)?).await) (form) };
-            Ok(rejected(&posted.session, title, &format!("/console/accounts/{from}"), &invalid, &form))
+            Ok(render_rejected_form_page(
+                &posted.session,
+                title,
+                &format!("/console/accounts/{from}"),
+                &invalid,
+                &form,
+            ))
         }
     }
 }
 
-pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageResult {
+pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) -> PageResult {
     let started_at = Instant::now();
     let labels = &session.messages().staff;
     let number = path_id(&raw_id)?;
-    let found = session.query(move |connection| {
+    let found = session.query_ledger(move |connection| {
         let found = connection.transfer(TransferId::new(number))?;
         // Check whether the transfer was reversed, or whether a reservation is still open.
         let reversal = connection.transfers(payment::reversal_ids(number))?.into_iter().flatten().next();
         let position = match &found {
             Some(transfer) if transfer.flags.contains(TransferFlags::PENDING) => {
-                connection.position(transfer.debit_account_id)?
+                connection.account_position(transfer.debit_account_id)?
             }
             Some(_) | None => None,
         };
@@ -212,30 +238,35 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
     let Some((transfer, reversal, is_open)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
-    let purpose =
-        session.query_customers(move |file| file.purposes(&[text_key(number)])).await.ok().flatten();
+    let purpose = session
+        .query_customers(move |file| file.lookup_payment_purposes(&[text_key(number)]))
+        .await
+        .ok()
+        .flatten();
     let purpose = purpose.unwrap_or_default().pop().flatten();
-    let (details, requester) =
-        tokio::join!(details(&session, &transfer), requester(&session, number, started_at));
+    let (details, requester) = tokio::join!(
+        render_transfer_details(&session, &transfer),
+        render_requester(&session, number, started_at)
+    );
     let body = html! {
         (details)
         @if let Some(purpose) = purpose { p { (purpose) } }
         (requester)
-        @if let Some(reversal) = &reversal { p { (labels.reversed_by) " " (show::transfer(reversal)) } }
+        @if let Some(reversal) = &reversal { p { (labels.reversed_by) " " (show::transfer_link(reversal)) } }
         @if !transfer.flags.contains(TransferFlags::PENDING) {
-            (documents::links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().people.receipt_pdf)]))
+            (documents::render_document_links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().people.receipt_pdf)]))
         }
         @if is_open { (reservation_forms(&session, &raw_id)) }
         @if reversal.is_none() { (reverse_form(&session, &transfer)) }
     };
     let title =
         if transfer.flags.contains(TransferFlags::PENDING) { labels.reservation } else { labels.payment };
-    Ok(layout::page(&session, title, &body).into_response())
+    Ok(layout::render_page(&session, title, &body).into_response())
 }
 
 /// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not
 /// wait for it.
-async fn requester(session: &Session, number: u128, started_at: Instant) -> Markup {
+async fn render_requester(session: &Session, number: u128, started_at: Instant) -> Markup {
     let lookup = session.slow_lookup((format!("requester of {number}"), started_at), move |connection| {
         Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
     });
@@ -248,22 +279,22 @@ async fn requester(session: &Session, number: u128, started_at: Instant) -> Mark
     }
 }
 
-async fn details(session: &Session, transfer: &Transfer) -> Markup {
+async fn render_transfer_details(session: &Session, transfer: &Transfer) -> Markup {
     let labels = &session.messages().staff;
-    let cash = cash::choices(session, transfer.ledger.get()).await;
+    let cash = cash::internal_account_choices(session, transfer.ledger.get()).await;
     let rows = [
         (labels.amount, html! { (show::money(transfer.ledger.get(), transfer.amount.get())) }),
-        (labels.from, cash::party(session, transfer.debit_account_id, &cash)),
-        (labels.to, cash::party(session, transfer.credit_account_id, &cash)),
+        (labels.from, cash::render_counterparty(session, transfer.debit_account_id, &cash)),
+        (labels.to, cash::render_counterparty(session, transfer.credit_account_id, &cash)),
         (labels.what, show::describe_transfer(transfer)),
     ];
     let reference = transfer.user_data_128;
     html! {
-        (items(&rows))
+        (render_key_metrics(&rows))
         p.quiet {
             (labels.id) " " (format_id(transfer.id.get())) ", " (format_timestamp(transfer.timestamp.get()))
             @if reference != 0 && fen_ledger::loan_posting(transfer).is_none() {
-                ", " (labels.reference) " " (show::link(&format!("/console/search?q={}", format_id(reference)), &format_id(reference)))
+                ", " (labels.reference) " " (show::render_link(&format!("/console/search?q={}", format_id(reference)), &format_id(reference)))
             }
         }
     }
@@ -274,31 +305,33 @@ fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
     let labels = &session.messages().staff;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
         && !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
-    if !is_plain || !session.may(Permission::Pay) {
+    if !is_plain || !session.has_permission(Permission::Pay) {
         return html! {};
     }
     let action = format!("/console/transfers/{}/reverse", format_id(transfer.id.get()));
-    let form = layout::form(session, &action, &html! { button.grave { (labels.reverse_confirm) } });
-    layout::confirmation(labels.reverse, &form)
+    let form =
+        layout::render_post_form(session, &action, &html! { button.grave { (labels.reverse_confirm) } });
+    layout::render_confirmable_action(labels.reverse, &form)
 }
 
-fn reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
+fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
     let found = connection.transfer(TransferId::new(number))?;
     let found = found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING));
     let labels = &MessageCatalog::current().staff;
-    Ok(found
-        .ok_or_else(|| FormError::of("", fill!(labels.no_reservation, reservation = format_id(number))))?)
+    Ok(found.ok_or_else(|| {
+        FormError::for_field("", fill!(labels.no_reservation, reservation = format_id(number)))
+    })?)
 }
 
-pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff;
-    let (number, amount) = (path_id(&raw_id)?, posted.text("amount").to_owned());
+    let (number, amount) = (path_id(&raw_id)?, posted.field_text("amount").to_owned());
     let result = run_action(&posted.session, move |connection| {
-        let reserved = reservation(connection, number)?;
+        let reserved = find_reservation(connection, number)?;
         let ledger = reserved.ledger.get();
         let minor = match amount.as_str() {
             "" => reserved.amount.get(),
-            text => forms::amount(text, "amount", ledger)?,
+            text => forms::parse_positive_amount(text, "amount", ledger)?,
         };
         let (paid, posting) = payment::build_post_transfer(number, minor);
         let outcome = check_outcome(order::post_transfers(connection, &[posting])?)?;
@@ -315,11 +348,11 @@ pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> Page
     respond_with_result(&posted, &raw_id, result.await?)
 }
 
-pub(super) async fn release(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn void_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff;
     let number = path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
-        let reserved = reservation(connection, number)?;
+        let reserved = find_reservation(connection, number)?;
         let (_, release) = payment::build_void_transfer(number);
         let outcome = check_outcome(order::post_transfers(connection, &[release])?)?;
         let formatted_amount = show::money(reserved.ledger.get(), reserved.amount.get());
@@ -333,13 +366,13 @@ pub(super) async fn release(Path(raw_id): Path<String>, posted: PostedForm) -> P
     respond_with_result(&posted, &raw_id, result.await?)
 }
 
-pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff;
     let number = path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let paid = connection.transfer(TransferId::new(number))?;
-        let paid =
-            paid.ok_or_else(|| FormError::of("", fill!(labels.no_payment, payment = format_id(number))))?;
+        let paid = paid
+            .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
         let (reversal, outcome) = payment::reverse_operation_of(connection, &paid)?;
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
@@ -368,7 +401,7 @@ fn respond_with_result(
         )),
         Err(invalid) => {
             let back_url = format!("/console/transfers/{raw_id}");
-            Ok(rejected(session, labels.not_done, &back_url, &invalid, &html! {}))
+            Ok(render_rejected_form_page(session, labels.not_done, &back_url, &invalid, &html! {}))
         }
     }
 }

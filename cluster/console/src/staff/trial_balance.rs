@@ -5,9 +5,9 @@ use super::show::{self, PageQuery, query_param};
 use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, table};
+use crate::layout::{self, Severity, TableColumn, render_scrolling_table};
 use crate::session::Session;
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_accounting::BalanceSource;
@@ -30,7 +30,7 @@ const ACCOUNTS_PER_PAGE: u32 = 50;
 const CONCURRENT_LOOKUPS: usize = 10;
 
 /// Returns the requested date, or `None` for current balances.
-fn day(requested: &PageQuery) -> Result<Option<BusinessDate>, Error> {
+fn parse_as_of_date(requested: &PageQuery) -> Result<Option<BusinessDate>, Error> {
     match query_param(requested, "as_of") {
         "" => Ok(None),
         text => match Day::parse(text) {
@@ -40,28 +40,31 @@ fn day(requested: &PageQuery) -> Result<Option<BusinessDate>, Error> {
     }
 }
 
-pub(super) async fn page(session: Session, requested: PageQuery) -> PageResult {
+pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -> PageResult {
     let labels = &session.messages().staff;
-    let as_of = day(&requested)?;
-    let date = session.query(|connection| Ok(connection.day_end_status()?.business_date)).await?;
-    let today = date.map(show::date).unwrap_or_default();
+    let as_of = parse_as_of_date(&requested)?;
+    let date = session.query_ledger(|connection| Ok(connection.day_end_status()?.business_date)).await?;
+    let today = date.map(show::format_business_date).unwrap_or_default();
     if as_of.zip(date).is_some_and(|(requested, today)| requested > today) {
         return Err(Error::bad_request(fill!(labels.future_date, today)));
     }
     let name = format!("trial balance {as_of:?}");
-    let sum =
-        session.sum(name, Freshness::UntilChanged, move |connection| connection.trial_balance(as_of)).await?;
+    let sum = session
+        .cached_aggregate(name, FreshnessPolicy::UntilChanged, move |connection| {
+            connection.trial_balance(as_of)
+        })
+        .await?;
     let body = html! {
         form method="get" action="/console/trial-balance" {
-            (FormInput::default().optional(labels.as_of, "as_of", FieldKind::Date, query_param(&requested, "as_of")))
+            (FormInput::default().render_optional_field(labels.as_of, "as_of", FieldKind::Date, query_param(&requested, "as_of")))
             button.plain { (labels.show) }
         }
         p.quiet {
-            @match as_of { Some(day) => { (labels.at_end_of) " " (show::date(day)) }, None => { (labels.current_balances) " " (today) } }
+            @match as_of { Some(day) => { (labels.at_end_of) " " (show::format_business_date(day)) }, None => { (labels.current_balances) " " (today) } }
         }
-        (show::cached_aggregate("sums", &sum, |lines| all(labels, lines, query_param(&requested, "as_of"))))
+        (show::cached_aggregate("sums", &sum, |lines| render_trial_balance(labels, lines, query_param(&requested, "as_of"))))
     };
-    Ok(layout::page(&session, labels.trial_balance, &body).into_response())
+    Ok(layout::render_page(&session, labels.trial_balance, &body).into_response())
 }
 
 /// Returns the role of a deposit product's internal accounts, if the line has one.
@@ -82,7 +85,7 @@ fn code_name(labels: &Staff, code: u16) -> String {
     }
 }
 
-fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
+fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
     let sums = totals_by_ledger(lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     let (tone, summary) = if is_balanced {
@@ -105,9 +108,9 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
             (None, Some(role)) => show::display_term(role.name()),
             (None, None) => code_name(labels, line.code),
         };
-        let sum = |sum: Total| show::link(&to, &format_total(line.ledger, sum));
+        let sum = |sum: Total| show::render_link(&to, &format_total(line.ledger, sum));
         vec![
-            show::link(&to, &name),
+            show::render_link(&to, &name),
             html! { (count(line.accounts)) },
             sum(line.debits),
             sum(line.credits),
@@ -120,7 +123,7 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
         !(is_unused && (line.role.is_some() || deposit_role(line).is_some()))
     };
     html! {
-        (layout::message(tone, &html! { p { (summary) } }))
+        (layout::render_message(tone, &html! { p { (summary) } }))
         @for (ledger, debits, credits) in &sums {
             h2 { (currency(*ledger)) }
             @let ledger_rows = lines.iter().filter(|line| line.ledger == *ledger).filter(is_visible).map(row);
@@ -132,7 +135,7 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
             @let sum = vec![html! { b { (labels.total) } }, html! {}, html! { b { (format_total(*ledger, *debits)) } },
                 html! { b { (format_total(*ledger, *credits)) } }, column_total(|line| line.debit_balances),
                 column_total(|line| line.credit_balances)];
-            (table(&columns, &ledger_rows.chain([sum]).collect::<Vec<_>>()))
+            (render_scrolling_table(&columns, &ledger_rows.chain([sum]).collect::<Vec<_>>()))
         }
     }
 }
@@ -140,7 +143,7 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
 /// Accounts of one kind, with the balances of each on the requested date.
 type AccountsWithBalances = (Vec<(Account, Option<Balances>)>, Option<String>);
 
-fn accounts(
+fn fetch_line_accounts(
     connection: &dyn Connection,
     (ledger, code): (u32, u16),
     as_of: Option<BusinessDate>,
@@ -187,16 +190,17 @@ fn map_concurrently<T: Sync, A: Send>(
 }
 
 /// Renders the accounts that make up one line.
-pub(super) async fn line(
+pub(super) async fn line_accounts_page(
     session: Session,
     Path((ledger, code)): Path<(u32, u16)>,
     requested: PageQuery,
 ) -> PageResult {
     let labels = &session.messages().staff;
-    let as_of = day(&requested)?;
+    let as_of = parse_as_of_date(&requested)?;
     let after = Some(query_param(&requested, "after").to_owned()).filter(|after| !after.is_empty());
-    let (found, next) =
-        session.query(move |connection| accounts(connection, (ledger, code), as_of, after)).await?;
+    let (found, next) = session
+        .query_ledger(move |connection| fetch_line_accounts(connection, (ledger, code), as_of, after))
+        .await?;
     let day = query_param(&requested, "as_of");
     let columns = [
         TableColumn::Text(labels.account),
@@ -208,7 +212,7 @@ pub(super) async fn line(
         let name = format_id(account.id.get());
         let account_name = || show::name(account.id.get());
         let label = fen_ledger::control_role(account.id).map_or_else(account_name, show::display_term);
-        let link = show::link(&format!("/console/accounts/{name}?to={day}"), &label);
+        let link = show::render_link(&format!("/console/accounts/{name}?to={day}"), &label);
         let Some(balances) = balances else { return vec![link, html! { "-" }, html! { "-" }, html! { "-" }] };
         let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
         let side = if credits >= debits { labels.credit_short } else { labels.debit_short };
@@ -220,12 +224,12 @@ pub(super) async fn line(
         ]
     };
     let body = html! {
-        p { (show::link(&format!("/console/trial-balance?as_of={day}"), labels.trial_balance)) }
-        (table(&columns, &found.iter().map(row).collect::<Vec<_>>()))
+        p { (show::render_link(&format!("/console/trial-balance?as_of={day}"), labels.trial_balance)) }
+        (render_scrolling_table(&columns, &found.iter().map(row).collect::<Vec<_>>()))
         @if let Some(next) = next {
-            p { (show::link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().frame.next)) }
+            p { (show::render_link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().frame.next)) }
         }
     };
     let title = format!("{}, {}", code_name(labels, code), currency(ledger));
-    Ok(layout::page(&session, &title, &body).into_response())
+    Ok(layout::render_page(&session, &title, &body).into_response())
 }

@@ -31,13 +31,13 @@ impl DirectoryMachine {
                 continue;
             }
             let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
-            if let Some(event) = SplitEvent::of(&change) {
+            if let Some(event) = SplitEvent::from_change(&change) {
                 if self.directory.has_balancer() {
                     self.directory.follow_split(event);
                 }
             } else if change.is_followed() {
                 // A change that the primary rejected is rejected here too.
-                let _rejected = self.change(change);
+                let _rejected = self.apply_change_atomically(change);
             }
         }
         if let Some(standby) = &mut self.directory.standby {

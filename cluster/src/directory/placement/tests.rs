@@ -4,17 +4,17 @@ use super::*;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
-fn shard(group: u32, replicas: &[u64]) -> PlacedShard {
+fn sample_shard(group: u32, replicas: &[u64]) -> PlacedShard {
     PlacedShard { group, replicas: replicas.to_vec(), leader: replicas.first().copied(), is_pinned: false }
 }
 
-fn healthy(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
+fn healthy_placement(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
     let node = |zone: Option<&str>| PlacedNode { zone: zone.map(str::to_owned), state: NodeState::Up };
     ClusterPlacement { nodes: (1..).zip(zones.iter().copied().map(node)).collect(), shards }
 }
 
 /// Generates clusters whose replicas are crowded onto the first nodes, as after nodes have joined.
-fn placements(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
+fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
     use NodeState::{Down, Lost, Unfit, Up};
     let states = if is_healthy { vec![Up] } else { vec![Up, Up, Up, Up, Up, Unfit, Down, Lost] };
     let nodes = prop::collection::vec((select(states), any::<Index>()), 1..12);
@@ -30,7 +30,7 @@ fn placements(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
                 let mut free: Vec<u64> = nodes.keys().copied().take(used.max(replicas)).collect();
                 let picks = picks.into_iter().take(replicas.min(free.len()));
                 let replicas: Vec<u64> = picks.map(|pick| free.remove(pick.index(free.len()))).collect();
-                let leader = replicas.iter().copied().find(|node| nodes[node].state.responds());
+                let leader = replicas.iter().copied().find(|node| nodes[node].state.is_responsive());
                 let leader = leader.filter(|_| is_healthy || flaw != 0);
                 PlacedShard { group, replicas, leader, is_pinned: !is_healthy && flaw == 1 }
             };
@@ -49,7 +49,7 @@ fn replicas_per_zone(placement: &ClusterPlacement, shard: &PlacedShard) -> Vec<u
 
 /// Runs the planner to its end and checks every move. `successor` picks the leader that follows one whose
 /// replica moves, which the planner does not control.
-fn converge(mut placement: ClusterPlacement, successor: usize) -> ClusterPlacement {
+fn run_planner_to_completion(mut placement: ClusterPlacement, successor: usize) -> ClusterPlacement {
     let mut earlier = Vec::new();
     while let Some(planned) = placement.next_move() {
         assert!(!earlier.contains(&placement.shards), "the planner oscillates at {planned}");
@@ -85,13 +85,13 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
-    fn planner_converges_safely_despite_failures(placement in placements(false), successor in 0..5_usize) {
-        converge(placement, successor);
+    fn planner_converges_safely_despite_failures(placement in placement_strategy(false), successor in 0..5_usize) {
+        run_planner_to_completion(placement, successor);
     }
 
     #[test]
-    fn healthy_cluster_ends_balanced(placement in placements(true), successor in 0..5_usize) {
-        let end = converge(placement, successor);
+    fn healthy_cluster_ends_balanced(placement in placement_strategy(true), successor in 0..5_usize) {
+        let end = run_planner_to_completion(placement, successor);
         let zones: BTreeSet<_> = end.nodes.values().map(|node| &node.zone).collect();
         for shard in &end.shards {
             prop_assert_eq!(replicas_per_zone(&end, shard).len(), zones.len().min(shard.replicas.len()));
@@ -108,9 +108,9 @@ proptest! {
 
 #[test]
 fn doubling_the_nodes_moves_half_of_the_replicas() {
-    let shards = (1..=6).map(|group| shard(group, &[1, 2, 3])).collect();
+    let shards = (1..=6).map(|group| sample_shard(group, &[1, 2, 3])).collect();
     let zones = ["a", "b", "c", "a", "b", "c"].map(Some);
-    let moves = healthy(&zones, shards).plan(100);
+    let moves = healthy_placement(&zones, shards).plan_moves(100);
     let copies: Vec<_> = moves.iter().filter(|planned| planned.reason != MovePurpose::Leaders).collect();
     assert_eq!(copies.len(), 9);
     assert!(copies.iter().all(|planned| planned.to == planned.from + 3), "a replica stays in its zone");
@@ -118,7 +118,8 @@ fn doubling_the_nodes_moves_half_of_the_replicas() {
 
 #[test]
 fn lost_replica_is_replaced_in_its_zone_only() {
-    let mut placement = healthy(&["a", "b", "c", "a", "c"].map(Some), vec![shard(1, &[1, 2, 3])]);
+    let mut placement =
+        healthy_placement(&["a", "b", "c", "a", "c"].map(Some), vec![sample_shard(1, &[1, 2, 3])]);
     let mut next_with = |node: u64, state| {
         placement.nodes.get_mut(&node).unwrap().state = state;
         placement.next_move()
@@ -131,7 +132,7 @@ fn lost_replica_is_replaced_in_its_zone_only() {
 
 #[test]
 fn replicas_stay_while_a_node_lacks_a_zone() {
-    let shards = vec![shard(1, &[1, 2, 3]), shard(2, &[2, 3, 1])];
-    let placement = healthy(&[Some("a"), Some("a"), Some("b"), None], shards);
+    let shards = vec![sample_shard(1, &[1, 2, 3]), sample_shard(2, &[2, 3, 1])];
+    let placement = healthy_placement(&[Some("a"), Some("a"), Some("b"), None], shards);
     assert_eq!((placement.node_without_zone(), placement.next_move()), (Some(4), None));
 }

@@ -2,7 +2,7 @@
 
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway, to_grpc_status};
-use crate::node::access::forbidden;
+use crate::node::access::forbidden_error;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
@@ -44,7 +44,7 @@ fn record_failure(error: &ServeError, is_personal: bool) {
 
 impl Gateway {
     /// Executes an access control command given as JSON.
-    pub(in crate::gateway) async fn access(
+    pub(in crate::gateway) async fn execute_access_command(
         &self,
         json: &str,
         call: &CallContext,
@@ -83,16 +83,17 @@ impl Gateway {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.clone());
         let require_principal = |operation| {
-            principal.clone().ok_or_else(|| forbidden(AccessDenial::Unauthenticated { operation }))
+            principal.clone().ok_or_else(|| forbidden_error(AccessDenial::Unauthenticated { operation }))
         };
         match request {
             AccessRequest::List => {
                 self.authorize_current(Operation::ReadAccess)?;
                 let directory = self.context.router.latest_directory(call.deadline).await?;
-                let (mode, grants) = (directory.access.mode(), directory.access.grants().to_vec());
+                let (mode, grants) =
+                    (directory.access.enforcement_mode(), directory.access.grants().to_vec());
                 Ok(AccessReply::List { mode: mode.name().to_owned(), you: principal, grants })
             }
-            AccessRequest::Proposals => self.proposals(call).await,
+            AccessRequest::Proposals => self.list_proposals(call).await,
             AccessRequest::Audit(query) => {
                 self.authorize_current(Operation::ReadAudit)?;
                 Self::set_audit_subject(|| describe_query(&query));
@@ -156,7 +157,8 @@ impl Gateway {
             }
             AccessRequest::Release { id, hash } => {
                 self.authorize_current(Operation::DecideProposal)?;
-                Box::pin(self.approve(id, hash, require_principal(Operation::DecideProposal)?, call)).await
+                Box::pin(self.approve_proposal(id, hash, require_principal(Operation::DecideProposal)?, call))
+                    .await
             }
         }
     }
@@ -170,7 +172,7 @@ impl Gateway {
         let permissions = principal.and_then(|principal| directory.access.permission_table().get(principal));
         let may_read_customers =
             permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
-        if directory.access.mode() != EnforcementMode::Closed || may_read_customers {
+        if directory.access.enforcement_mode() != EnforcementMode::Closed || may_read_customers {
             return;
         }
         for line in lines {
@@ -186,13 +188,13 @@ impl Gateway {
     fn console_link(&self, caller: Option<&Caller>) -> Result<AccessReply, ServeError> {
         let certificate = caller.and_then(|caller| caller.certificate.as_ref());
         if let Some(caller) = caller {
-            let serial = certificate.map_or("", |certificate| certificate.serial());
+            let serial = certificate.map_or("", |certificate| certificate.serial_hex());
             caller.record_operation(Operation::LogIn, || {
                 format!("a link to the console, certificate {serial}")
             });
         }
         if !caller.is_none_or(Caller::is_identified_by_connection) {
-            return Err(forbidden("a login link requires a client certificate"));
+            return Err(forbidden_error("a login link requires a client certificate"));
         }
         let console = self.context.console.get();
         let console =
@@ -200,7 +202,7 @@ impl Gateway {
         let principal =
             caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
         let link =
-            self.context.logins.link_with_certificate(&principal, certificate.map(CertificateId::text));
+            self.context.logins.link_with_certificate(&principal, certificate.map(CertificateId::as_str));
         Ok(AccessReply::Link { url: format!("{console}{link}") })
     }
 
@@ -212,7 +214,7 @@ impl Gateway {
         caller: Option<&Caller>,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let content = serde_json::to_string(&command).map_err(forbidden)?;
+        let content = serde_json::to_string(&command).map_err(forbidden_error)?;
         if let Some(caller) = caller {
             caller.record_operation(Operation::Grant, || command.to_string());
         }
@@ -224,8 +226,9 @@ impl Gateway {
             self.directory_supporting(Behaviour::since(Behaviour::supports_extended_grants), call).await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
-        let is_enforced = self.context.router.latest_directory(call.deadline).await?.access.mode()
-            == EnforcementMode::Closed;
+        let is_enforced =
+            self.context.router.latest_directory(call.deadline).await?.access.enforcement_mode()
+                == EnforcementMode::Closed;
         if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
             self.propose_for_approval(
@@ -255,7 +258,7 @@ impl Gateway {
         by: Option<Principal>,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let credentials = self.context.health.credentials();
+        let credentials = self.context.health.tls_credentials();
         let credentials = credentials
             .ok_or_else(|| ServeError::Rejected("this cluster runs without certificates".to_owned()))?;
         let to_rejection = |error: fen_net::NetError| ServeError::Rejected(error.to_string());
@@ -283,7 +286,7 @@ impl Gateway {
         let new: Vec<CertificateId> = requested.difference(&earlier).cloned().collect();
         Self::set_audit_subject(|| {
             let serials: Vec<&str> =
-                new.iter().take(AUDITED_REVOCATIONS_MAX).map(CertificateId::serial).collect();
+                new.iter().take(AUDITED_REVOCATIONS_MAX).map(CertificateId::serial_hex).collect();
             let reinstated = earlier.difference(&later).count();
             let reinstated =
                 if reinstated == 0 { String::new() } else { format!("; {reinstated} are valid again") };

@@ -11,11 +11,15 @@ use fen_book::receivables::order::{Passing, ReceivableAction, ReceivableOrder};
 use fen_book::{AccountId, Amount};
 use serde_json::{Value, json};
 
-fn effect(subject: impl Into<String>, before: impl Into<String>, after: impl Into<String>) -> ProposalEffect {
+fn build_effect(
+    subject: impl Into<String>,
+    before: impl Into<String>,
+    after: impl Into<String>,
+) -> ProposalEffect {
     ProposalEffect { what: subject.into(), before: before.into(), after: after.into() }
 }
 
-fn signed(amount: Amount) -> i128 {
+fn to_signed_amount(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
@@ -53,7 +57,7 @@ fn rule_to_json(rule: &SpendingRule) -> Value {
 
 /// Describes how an account is swept at the end of each day.
 fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
-    let (sum, other) = (|max| format_amount(ledger, signed(max)), account_label(sweep.to.get()));
+    let (sum, other) = (|max| format_amount(ledger, to_signed_amount(max)), account_label(sweep.to.get()));
     let above = sweep.ceiling.map(|max| format!("any balance above {} is moved to {other}", sum(max)));
     let below = sweep.floor.map(|min| format!("any shortfall below {} is covered from {other}", sum(min)));
     above.into_iter().chain(below).collect::<Vec<_>>().join(", ")
@@ -70,10 +74,10 @@ impl VisibleAccountsAndLoans {
     #[allow(clippy::wildcard_enum_match_arm, reason = "the table of operations describes the others")]
     pub(super) fn agreement_effects(&self, order: &AgreementOrder) -> Vec<ProposalEffect> {
         let account = order.account_id.get();
-        let (name, ledger) = (account_label(account), self.ledger(account));
+        let (name, ledger) = (account_label(account), self.ledger_of_account(account));
         match &order.act {
             AgreementAction::EndRule => {
-                vec![effect(
+                vec![build_effect(
                     format!("spending rule of {name}"),
                     self.describe_current_rule(account, ledger),
                     "none",
@@ -81,7 +85,7 @@ impl VisibleAccountsAndLoans {
             }
             AgreementAction::SetRule(rule) => {
                 let after = describe_rule(&rule_to_json(rule), ledger);
-                vec![effect(
+                vec![build_effect(
                     format!("spending rule of {name}"),
                     self.describe_current_rule(account, ledger),
                     after,
@@ -89,7 +93,7 @@ impl VisibleAccountsAndLoans {
             }
             AgreementAction::SetSweep(sweep) => {
                 let subject = format!("end-of-day sweep of {name}");
-                vec![effect(subject, "current agreement", describe_sweep(sweep, ledger))]
+                vec![build_effect(subject, "current agreement", describe_sweep(sweep, ledger))]
             }
             AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
                 let mut after = format!("value date {value_on}");
@@ -97,31 +101,31 @@ impl VisibleAccountsAndLoans {
                     let net = format_amount(ledger, specified.interest.saturating_sub(specified.tax));
                     after = format!("{after}, and interest of {net} is posted");
                 }
-                vec![effect(format!("transfer {transfer_id} of {name}"), "booked", after)]
+                vec![build_effect(format!("transfer {transfer_id} of {name}"), "booked", after)]
             }
             AgreementAction::Release { reference, left, by } => {
                 let hold = self.describe_hold(account, *reference, ledger);
                 let after = match by {
                     Some(by) => format!(
                         "{}, once all parties agree: {} agrees",
-                        format_amount(ledger, signed(*left)),
+                        format_amount(ledger, to_signed_amount(*left)),
                         account_label(by.get())
                     ),
-                    None => format_amount(ledger, signed(*left)),
+                    None => format_amount(ledger, to_signed_amount(*left)),
                 };
-                vec![effect(format!("hold {reference} on {name}"), hold, after)]
+                vec![build_effect(format!("hold {reference} on {name}"), hold, after)]
             }
             AgreementAction::Microfinance(action) => {
                 let (subject, before, after) = describe_change(action, order.account_id, ledger);
-                vec![effect(subject, before, after)]
+                vec![build_effect(subject, before, after)]
             }
             AgreementAction::ReopenPeriod { from } => {
-                vec![effect(format!("value dates from {from}"), "closed", "reopened")]
+                vec![build_effect(format!("value dates from {from}"), "closed", "reopened")]
             }
             AgreementAction::Receivable(order) => self.receivable_effects(AccountId::new(account), order),
             other => {
                 let change = other.operation().spec().state_change;
-                change.map(|(before, after)| effect(name, before, after)).into_iter().collect()
+                change.map(|(before, after)| build_effect(name, before, after)).into_iter().collect()
             }
         }
     }
@@ -143,19 +147,19 @@ impl VisibleAccountsAndLoans {
         let id = order.receivable_id;
         match &order.act {
             ReceivableAction::Confirm { supplier, amount, due_on, .. } => {
-                let ledger = self.ledger(debtor.get()).max(self.ledger(supplier.get()));
+                let ledger = self.ledger_of_account(debtor.get()).max(self.ledger_of_account(supplier.get()));
                 let subject = format!(
                     "owed by {} to {}, receivable {id}",
                     account_label(debtor.get()),
                     account_label(supplier.get())
                 );
-                let after = format!("{}, due on {due_on}", format_amount(ledger, signed(*amount)));
-                vec![effect(subject, format_amount(ledger, 0), after)]
+                let after = format!("{}, due on {due_on}", format_amount(ledger, to_signed_amount(*amount)));
+                vec![build_effect(subject, format_amount(ledger, 0), after)]
             }
             ReceivableAction::Pass(assignment) => self.assignment_effects(id, assignment),
             ReceivableAction::Sell { passing: assignment, price } => {
                 let mut effects = self.assignment_effects(id, assignment);
-                let price = signed(*price);
+                let price = to_signed_amount(*price);
                 let changes =
                     [(assignment.from.get(), price), (assignment.to.get(), price.saturating_neg())].into();
                 effects.extend(self.balance_effects(&changes));
@@ -169,7 +173,7 @@ impl VisibleAccountsAndLoans {
     fn assignment_effects(&self, id: u128, assignment: &Passing) -> Vec<ProposalEffect> {
         let receivable = self.receivables.get(&id);
         let ledger = receivable.and_then(|document| u32::try_from(document["ledger"].as_u64()?).ok());
-        let ledger = ledger.unwrap_or_else(|| self.ledger(assignment.from.get()));
+        let ledger = ledger.unwrap_or_else(|| self.ledger_of_account(assignment.from.get()));
         let holding_of = |account: AccountId| -> i128 {
             let holdings =
                 receivable.and_then(|document| document["holdings"].as_array()).into_iter().flatten();
@@ -181,13 +185,13 @@ impl VisibleAccountsAndLoans {
         let change = |account: AccountId, delta: i128| {
             let before = holding_of(account);
             let subject = format!("holding in receivable {id} of {}", account_label(account.get()));
-            effect(
+            build_effect(
                 subject,
                 format_amount(ledger, before),
                 format_amount(ledger, before.saturating_add(delta)),
             )
         };
-        let amount = signed(assignment.amount);
+        let amount = to_signed_amount(assignment.amount);
         vec![change(assignment.from, amount.saturating_neg()), change(assignment.to, amount)]
     }
 }

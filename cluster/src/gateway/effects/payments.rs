@@ -31,7 +31,7 @@ pub(super) fn describe_reservation(reservation: &Transfer, chain: &[(LedgerCode,
 impl VisibleAccountsAndLoans {
     /// Returns the payment that a transfer makes. A void makes none, and neither does the post of a reservation
     /// that is unknown or was counted earlier in the same command.
-    fn payment_of(&self, transfer: Transfer) -> Option<Transfer> {
+    fn effective_payment(&self, transfer: Transfer) -> Option<Transfer> {
         if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             return None;
         }
@@ -50,14 +50,14 @@ impl VisibleAccountsAndLoans {
     pub(super) fn payment_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
         let (mut changes, mut omitted) = (BTreeMap::new(), Vec::new());
         for (index, transfer) in iter_packed_records::<Transfer>(bytes).enumerate() {
-            let Some(payment) = self.payment_of(transfer) else { continue };
+            let Some(payment) = self.effective_payment(transfer) else { continue };
             let (from, to) = (payment.debit_account_id.get(), payment.credit_account_id.get());
             let mut amount = i128::try_from(payment.amount.get()).unwrap_or(i128::MAX);
             if payment.flags.contains(TransferFlags::BALANCING_DEBIT) {
-                amount = amount.min(self.balance_with(from, &changes).max(0));
+                amount = amount.min(self.balance_after_changes(from, &changes).max(0));
             }
             if payment.flags.contains(TransferFlags::BALANCING_CREDIT) {
-                amount = amount.min(self.balance_with(to, &changes).saturating_neg().max(0));
+                amount = amount.min(self.balance_after_changes(to, &changes).saturating_neg().max(0));
             }
             for (id, change) in [(from, amount.saturating_neg()), (to, amount)] {
                 let sum = changes.entry(id).or_insert(0_i128);

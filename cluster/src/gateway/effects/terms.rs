@@ -30,7 +30,7 @@ fn format_term(name: &str, value: Option<&Value>, ledger: u32) -> String {
     }
 }
 
-fn terms_of(view: &ProductResponse) -> BTreeMap<String, Value> {
+fn product_terms_by_name(view: &ProductResponse) -> BTreeMap<String, Value> {
     let Value::Object(terms) = view.to_json_object() else { return BTreeMap::new() };
     terms.into_iter().filter(|(name, _)| !METADATA_FIELDS.contains(&name.as_str())).collect()
 }
@@ -41,8 +41,8 @@ impl Gateway {
     pub(in crate::gateway) fn product_effects(&self, product: &Product) -> Vec<ProposalEffect> {
         let current = self.lookup_products(&[product.id]).pop().flatten();
         let (is_new, ledger) = (current.is_none(), product.ledger.get());
-        let before = current.as_ref().map(terms_of).unwrap_or_default();
-        let after = terms_of(&ProductResponse { product: product.clone(), version: 0 });
+        let before = current.as_ref().map(product_terms_by_name).unwrap_or_default();
+        let after = product_terms_by_name(&ProductResponse { product: product.clone(), version: 0 });
         let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
         let effect = |name: &String| ProposalEffect {
@@ -75,7 +75,7 @@ pub(in crate::gateway) fn effects_of_grant(
     command: &AccessCommand,
 ) -> Vec<ProposalEffect> {
     let (AccessCommand::Grant { principal, .. } | AccessCommand::Revoke { principal, .. }) = command;
-    let held: Vec<(Role, &Scope)> = roles_of(access, principal);
+    let held: Vec<(Role, &Scope)> = active_roles(access, principal);
     let describe = |roles: &[(Role, &Scope)]| {
         let descriptions: Vec<String> = roles.iter().map(|(role, scope)| scope.describe(*role)).collect();
         if descriptions.is_empty() { "no role".to_owned() } else { descriptions.join("; ") }
@@ -97,7 +97,7 @@ pub(in crate::gateway) fn effects_of_grant(
     }]
 }
 
-fn roles_of<'a>(access: &'a AccessControl, principal: &Principal) -> Vec<(Role, &'a Scope)> {
+fn active_roles<'a>(access: &'a AccessControl, principal: &Principal) -> Vec<(Role, &'a Scope)> {
     let held =
         access.grants().iter().filter(|grant| grant.revoked_at.is_none() && grant.principal == *principal);
     held.map(|grant| (grant.role, &grant.scope)).collect()

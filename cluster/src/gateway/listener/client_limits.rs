@@ -35,7 +35,7 @@ struct PerAddressLimits {
 }
 
 impl PerAddressLimits {
-    fn of(limits: &ClientLimits) -> Self {
+    fn from_client_limits(limits: &ClientLimits) -> Self {
         let ClientLimits { connections_max, unfinished_mb, request_seconds, .. } = *limits;
         Self { connections_max, unfinished_mb, request_seconds }
     }
@@ -64,24 +64,28 @@ fn client_key(address: IpAddr) -> IpAddr {
 
 impl ClientLimiter {
     pub(super) fn new(limits: &ClientLimits) -> Self {
-        Self { limits: Arc::new(RwLock::new(PerAddressLimits::of(limits))), clients: Arc::default() }
+        Self {
+            limits: Arc::new(RwLock::new(PerAddressLimits::from_client_limits(limits))),
+            clients: Arc::default(),
+        }
     }
 
-    fn limits(&self) -> PerAddressLimits {
+    fn current_limits(&self) -> PerAddressLimits {
         *self.limits.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Applies new limits. Existing connections are not closed.
     pub(super) fn set_limits(&self, limits: &ClientLimits) {
-        *self.limits.write().unwrap_or_else(PoisonError::into_inner) = PerAddressLimits::of(limits);
+        *self.limits.write().unwrap_or_else(PoisonError::into_inner) =
+            PerAddressLimits::from_client_limits(limits);
     }
 
     /// Admits a connection, unless its address has reached the limit.
-    pub(super) fn admit(&self, from: IpAddr) -> Option<ConnectionPermit> {
+    pub(super) fn admit_connection(&self, from: IpAddr) -> Option<ConnectionPermit> {
         let address = client_key(from);
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         let client = clients.entry(address).or_default().clone();
-        if client.connections.load(Ordering::Relaxed) >= self.limits().connections_max {
+        if client.connections.load(Ordering::Relaxed) >= self.current_limits().connections_max {
             return None;
         }
         client.connections.fetch_add(1, Ordering::Relaxed);
@@ -111,7 +115,7 @@ pub(super) struct LimitedBody<B> {
 
 impl<B> LimitedBody<B> {
     pub(super) fn new(body: B, permit: Arc<ConnectionPermit>) -> Self {
-        let deadline = Instant::now() + Duration::from_secs(permit.limiter.limits().request_seconds);
+        let deadline = Instant::now() + Duration::from_secs(permit.limiter.current_limits().request_seconds);
         Self { body, permit, held_bytes: 0, deadline, timer: None }
     }
 
@@ -119,7 +123,7 @@ impl<B> LimitedBody<B> {
     fn reserve_received_bytes(&mut self, bytes: usize) -> Result<(), Status> {
         self.held_bytes += bytes;
         let total_bytes = self.permit.client.unfinished_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let limit = self.permit.limiter.limits().unfinished_mb;
+        let limit = self.permit.limiter.current_limits().unfinished_mb;
         if total_bytes > limit << 20 {
             return Err(Status::resource_exhausted(format!(
                 "incomplete requests from this address exceed {limit} MiB: send fewer at once"
@@ -128,7 +132,7 @@ impl<B> LimitedBody<B> {
         Ok(())
     }
 
-    fn release(&mut self) {
+    fn release_unfinished_bytes(&mut self) {
         self.permit
             .client
             .unfinished_bytes
@@ -144,7 +148,7 @@ impl<B> LimitedBody<B> {
 
 impl<B> Drop for LimitedBody<B> {
     fn drop(&mut self) {
-        self.release();
+        self.release_unfinished_bytes();
     }
 }
 
@@ -168,11 +172,11 @@ where
             }
             Poll::Ready(Some(Err(error))) => Poll::Ready(Some(Err(error.into()))),
             Poll::Ready(None) => {
-                self.release();
+                self.release_unfinished_bytes();
                 Poll::Ready(None)
             }
             Poll::Pending if self.is_timed_out(context) => {
-                let seconds = self.permit.limiter.limits().request_seconds;
+                let seconds = self.permit.limiter.current_limits().request_seconds;
                 let reason = format!("the request was not received within {seconds} s");
                 Poll::Ready(Some(Err(Status::deadline_exceeded(reason).into())))
             }
@@ -193,15 +197,15 @@ where
 mod tests {
     use super::*;
 
-    fn limiter() -> ClientLimiter {
+    fn test_limiter() -> ClientLimiter {
         let limits = ClientLimits { connections_max: 2, unfinished_mb: 16, ..ClientLimits::default() };
         ClientLimiter::new(&limits)
     }
 
     #[test]
     fn connections_are_limited_per_address() {
-        let limiter = limiter();
-        let admit = |address: &str| limiter.admit(address.parse().unwrap());
+        let limiter = test_limiter();
+        let admit = |address: &str| limiter.admit_connection(address.parse().unwrap());
         let (first, _second) = (admit("10.0.0.7").unwrap(), admit("::ffff:10.0.0.7").unwrap());
         assert!(admit("10.0.0.7").is_none());
         assert!(admit("10.0.0.8").is_some(), "each address has its own limit");
@@ -215,14 +219,14 @@ mod tests {
 
     #[test]
     fn incomplete_request_bytes_count_until_released() {
-        let permit = Arc::new(limiter().admit("10.0.0.7".parse().unwrap()).unwrap());
+        let permit = Arc::new(test_limiter().admit_connection("10.0.0.7".parse().unwrap()).unwrap());
         let mut bodies = [(), ()].map(|()| LimitedBody::new((), permit.clone()));
         assert!(bodies[0].reserve_received_bytes(10 << 20).is_ok());
         assert_eq!(
             bodies[1].reserve_received_bytes(7 << 20).unwrap_err().code(),
             tonic::Code::ResourceExhausted
         );
-        bodies[1].release();
+        bodies[1].release_unfinished_bytes();
         assert!(bodies[1].reserve_received_bytes(6 << 20).is_ok());
         drop(bodies);
         assert_eq!(permit.client.unfinished_bytes.load(Ordering::Relaxed), 0);

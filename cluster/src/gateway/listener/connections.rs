@@ -102,10 +102,10 @@ impl ClientListener {
                 metrics_page::count_rejected_connection("too_many");
                 continue;
             }
-            let Some(permit) = limits.admit(from.ip()) else {
+            let Some(permit) = limits.admit_connection(from.ip()) else {
                 metrics_page::count_rejected_connection("too_many_of_address");
                 if let Some(occurrences) =
-                    log_limiter.count(format!("{} has too many connections", from.ip()))
+                    log_limiter.record_occurrence(format!("{} has too many connections", from.ip()))
                 {
                     tracing::warn!(%from, times = occurrences, "client connection rejected: too many connections from this address \
                          (clients.connections_max)");
@@ -115,10 +115,10 @@ impl ClientListener {
             let (handler, log_limiter) = (handler.clone(), log_limiter.clone());
             connections.spawn(async move {
                 if let Err(error) = handler.serve_connection(stream, from.ip(), Arc::new(permit)).await {
-                    metrics_page::count_rejected_connection(error.class());
+                    metrics_page::count_rejected_connection(error.metric_label());
                     let is_auth_failure = matches!(error, NetError::Security(_) | NetError::Rejected(_));
                     let kind = || format!("{}: {error}", from.ip());
-                    match is_auth_failure.then(kind).and_then(|kind| log_limiter.count(kind)) {
+                    match is_auth_failure.then(kind).and_then(|kind| log_limiter.record_occurrence(kind)) {
                         Some(occurrences) => {
                             tracing::warn!(%from, fault = %error, times = occurrences, "client rejected");
                         }
@@ -156,7 +156,7 @@ impl ConnectionHandler {
         permit: Arc<ConnectionPermit>,
     ) -> Result<(), NetError> {
         stream.set_nodelay(true)?;
-        let (transport, client) = self.authenticate(Box::new(stream)).await?;
+        let (transport, client) = self.authenticate_client(Box::new(stream)).await?;
         let credential = client.as_ref().map_or(PresentedCredential::Plaintext, |client| {
             PresentedCredential::from_tls(client.certificate())
         });
@@ -171,7 +171,7 @@ impl ConnectionHandler {
             async move {
                 let request = request.map(|body| axum::body::Body::new(LimitedBody::new(body, permit)));
                 let Some(overload) = overload else { return router.call(request).await };
-                match overload.admit(request).await {
+                match overload.admit_request(request).await {
                     Ok((request, _in_flight)) => router.call(request).await,
                     Err(rejection) => Ok(rejection),
                 }
@@ -181,7 +181,7 @@ impl ConnectionHandler {
         let (mut serving, mut handshake) = (pin!(serving), pin!(tokio::time::sleep(self.timeouts.handshake)));
         let mut revoked = pin!(async {
             match &client {
-                Some(client) => client.revoked().await,
+                Some(client) => client.wait_until_revoked().await,
                 None => std::future::pending().await,
             }
         });
@@ -205,7 +205,7 @@ impl ConnectionHandler {
     }
 
     /// Authenticates a client and returns its stream and identity.
-    async fn authenticate(
+    async fn authenticate_client(
         &self,
         transport: BoxedStream,
     ) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
@@ -285,7 +285,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     /// Sends only these bytes and returns everything received until the server disconnects.
-    async fn response_to(request: &[u8]) -> String {
+    async fn send_raw_request(request: &[u8]) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let timeouts =
@@ -314,16 +314,16 @@ mod tests {
     async fn client_stalling_in_preface_or_header_is_disconnected() {
         for request in [&b""[..], b"P", b"PRI * HTTP/2.0\r\n", b"GET /well HTTP/1.1\r\nhost: here and so on"]
         {
-            assert_eq!(response_to(request).await, "", "{}", request.escape_ascii());
+            assert_eq!(send_raw_request(request).await, "", "{}", request.escape_ascii());
         }
-        assert!(response_to(b"GET /well HTTP/1.1\r\nhost: x\r\n\r\n").await.ends_with("well"));
+        assert!(send_raw_request(b"GET /well HTTP/1.1\r\nhost: x\r\n\r\n").await.ends_with("well"));
     }
 
     #[tokio::test]
     async fn client_stalling_in_body_gets_error_and_is_disconnected() {
         let request = |body| format!("POST /take HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\n\r\n{body}");
-        assert!(response_to(request("whole").as_bytes()).await.ends_with("5 bytes"));
-        let response = response_to(request("hal").as_bytes()).await;
+        assert!(send_raw_request(request("whole").as_bytes()).await.ends_with("5 bytes"));
+        let response = send_raw_request(request("hal").as_bytes()).await;
         assert!(response.contains("the request was not received within 1 s"), "{response}");
     }
 }

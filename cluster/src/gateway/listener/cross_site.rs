@@ -23,9 +23,9 @@ pub(super) struct HostNames(BTreeSet<String>);
 
 impl HostNames {
     /// Collects the names from the node's configuration and certificate.
-    pub(super) fn of(config: &Config) -> Arc<Self> {
-        let advertised = config.advertise.client.as_deref().map(host_of);
-        let certificate = config.certificates().ok().flatten();
+    pub(super) fn from_config(config: &Config) -> Arc<Self> {
+        let advertised = config.advertise.client.as_deref().map(strip_port);
+        let certificate = config.read_pem_credentials().ok().flatten();
         let certificate_names =
             certificate.map(|pem| fen_net::certificate_names(&pem.certificate)).unwrap_or_default();
         let configured = config.clients.hosts.iter().map(String::as_str).chain(advertised);
@@ -63,8 +63,8 @@ impl HostNames {
         if !is_browser {
             return None;
         }
-        if !self.contains(host_of(request_host)) {
-            let host = host_of(request_host);
+        if !self.contains(strip_port(request_host)) {
+            let host = strip_port(request_host);
             return Some((
                 StatusCode::FORBIDDEN,
                 format!(
@@ -76,7 +76,7 @@ impl HostNames {
         // The origin `null` has no host.
         let origin_host = origin.map(|origin| origin.split_once("://").map_or("", |(_, host)| host));
         let is_own = |origin_host: &str| {
-            origin_host.eq_ignore_ascii_case(request_host) || self.0.contains(host_of(origin_host))
+            origin_host.eq_ignore_ascii_case(request_host) || self.0.contains(strip_port(origin_host))
         };
         if let Some(origin_host) = origin_host.filter(|origin_host| !is_own(origin_host)) {
             return Some((
@@ -102,7 +102,7 @@ impl HostNames {
 }
 
 /// Returns the host part of `host:port`.
-fn host_of(authority: &str) -> &str {
+fn strip_port(authority: &str) -> &str {
     match authority.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => host,
         Some(_) | None => authority,
@@ -119,7 +119,7 @@ pub(super) async fn reject_cross_site_requests(
     let host = || request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
     let request_host = request_host.or_else(host).unwrap_or_default();
     match names.rejection_for((request.method(), request.uri().path()), request_host, request.headers()) {
-        Some((status, reason)) => rest::error(status, "", &reason),
+        Some((status, reason)) => rest::error_response_for_status(status, "", &reason),
         None => next.run(request).await,
     }
 }
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
     use axum::http::HeaderName;
 
-    fn status(method: &Method, host: &str, headers: &[(&str, &str)]) -> u16 {
+    fn response_status_for(method: &Method, host: &str, headers: &[(&str, &str)]) -> u16 {
         let names = HostNames(["fen.bank.example".to_owned()].into());
         let headers =
             headers.iter().map(|(name, value)| (name.parse::<HeaderName>().unwrap(), value.parse().unwrap()));
@@ -159,34 +159,57 @@ mod tests {
         let form = ("content-type", "application/x-www-form-urlencoded");
         let json = ("content-type", "application/json; charset=utf-8");
         let agent = ("user-agent", "Mozilla/5.0 (X11; Linux x86_64)");
-        assert_eq!(status(&Method::POST, "127.0.0.1:7001", &[form, ("user-agent", "curl/8.5.0")]), 200);
-        assert_eq!(status(&Method::POST, "whatever.example", &[form]), 200);
+        assert_eq!(
+            response_status_for(&Method::POST, "127.0.0.1:7001", &[form, ("user-agent", "curl/8.5.0")]),
+            200
+        );
+        assert_eq!(response_status_for(&Method::POST, "whatever.example", &[form]), 200);
         // Requests from the node's own pages.
         for host in
             ["127.0.0.1:7001", "localhost:7001", "[::1]:7001", "fen.bank.example", "FEN.bank.example:443"]
         {
             let origin = format!("https://{host}");
-            assert_eq!(status(&Method::POST, host, &[json, agent, ("origin", &origin)]), 200, "{host}");
-            assert_eq!(status(&Method::GET, host, &[agent]), 200, "{host}");
+            assert_eq!(
+                response_status_for(&Method::POST, host, &[json, agent, ("origin", &origin)]),
+                200,
+                "{host}"
+            );
+            assert_eq!(response_status_for(&Method::GET, host, &[agent]), 200, "{host}");
         }
         // A cross-site form, cross-site JSON requests, and DNS rebinding.
         assert_eq!(
-            status(&Method::POST, "127.0.0.1:7001", &[form, agent, ("origin", "http://evil.example")]),
+            response_status_for(
+                &Method::POST,
+                "127.0.0.1:7001",
+                &[form, agent, ("origin", "http://evil.example")]
+            ),
             403
         );
-        assert_eq!(status(&Method::POST, "127.0.0.1:7001", &[json, ("origin", "null")]), 403);
+        assert_eq!(response_status_for(&Method::POST, "127.0.0.1:7001", &[json, ("origin", "null")]), 403);
         assert_eq!(
-            status(&Method::POST, "127.0.0.1:7001", &[json, ("origin", "http://127.0.0.1:8000")]),
+            response_status_for(
+                &Method::POST,
+                "127.0.0.1:7001",
+                &[json, ("origin", "http://127.0.0.1:8000")]
+            ),
             403
         );
-        assert_eq!(status(&Method::GET, "evil.example:7001", &[agent]), 403);
+        assert_eq!(response_status_for(&Method::GET, "evil.example:7001", &[agent]), 403);
         assert_eq!(
-            status(&Method::POST, "127.0.0.1:7001", &[form, ("origin", "http://127.0.0.1:7001")]),
+            response_status_for(
+                &Method::POST,
+                "127.0.0.1:7001",
+                &[form, ("origin", "http://127.0.0.1:7001")]
+            ),
             415
         );
         // Behind a proxy that terminates TLS and connects by IP address.
         assert_eq!(
-            status(&Method::POST, "127.0.0.1:7001", &[json, ("origin", "https://fen.bank.example")]),
+            response_status_for(
+                &Method::POST,
+                "127.0.0.1:7001",
+                &[json, ("origin", "https://fen.bank.example")]
+            ),
             200
         );
     }

@@ -43,12 +43,12 @@ impl LoadShedder {
     }
 
     /// Returns the number of calls in flight, including those that wait for a permit.
-    pub(super) fn in_flight(&self) -> usize {
+    pub(super) fn in_flight_count(&self) -> usize {
         self.in_flight.load(Ordering::Relaxed)
     }
 
     /// Waits until a call may start. Returns `None` if it must be rejected.
-    pub(super) async fn admit(&self) -> Option<InFlightCallGuard<'_>> {
+    pub(super) async fn admit_call(&self) -> Option<InFlightCallGuard<'_>> {
         let earlier_calls = self.in_flight.fetch_add(1, Ordering::Relaxed);
         let call = InFlightCallGuard(&self.in_flight);
         if earlier_calls >= IN_FLIGHT_CALLS_MAX {
@@ -86,17 +86,17 @@ mod tests {
         let saturated =
             shedder.permits.acquire_many(u32::try_from(CALL_STARTS_PER_PASS).unwrap()).await.unwrap();
         let mut calls = Vec::new();
-        while let Some(call) = shedder.admit().await {
+        while let Some(call) = shedder.admit_call().await {
             calls.push(call);
         }
         assert_eq!(calls.len(), UNGATED_CALLS_MAX);
         drop(saturated);
         // Calls that wait for an unavailable shard do not keep others from starting.
-        while let Some(call) = shedder.admit().await {
+        while let Some(call) = shedder.admit_call().await {
             calls.push(call);
         }
         assert_eq!(calls.len(), IN_FLIGHT_CALLS_MAX);
         drop(calls);
-        assert_eq!(shedder.in_flight(), 0);
+        assert_eq!(shedder.in_flight_count(), 0);
     }
 }

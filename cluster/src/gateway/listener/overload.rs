@@ -52,7 +52,7 @@ impl OverloadControl {
     ///
     /// # Errors
     /// Returns the response that rejects the call.
-    pub(super) async fn admit(
+    pub(super) async fn admit_request(
         &self,
         request: Request,
     ) -> Result<(Request, Option<InFlightCallGuard<'_>>), Response> {
@@ -61,9 +61,10 @@ impl OverloadControl {
             return Ok((request, None));
         }
         let payment = payment_call_label(request.method(), path);
-        let is_backlogged =
-            payment.is_some() && self.shedder.in_flight() >= BACKLOG_CALLS_MIN && self.gate.is_backlogged();
-        if !is_backlogged && let Some(call) = self.shedder.admit().await {
+        let is_backlogged = payment.is_some()
+            && self.shedder.in_flight_count() >= BACKLOG_CALLS_MIN
+            && self.gate.is_backlogged();
+        if !is_backlogged && let Some(call) = self.shedder.admit_call().await {
             return Ok((request, Some(call)));
         }
         // The call has not been routed, so only the names above are known to be valid.
@@ -82,7 +83,7 @@ async fn reject_as_overloaded(request: Request) -> Response {
     // retry delay.
     let mut body = request.into_body();
     while let Some(Ok(_frame)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {}
-    if is_grpc { to_grpc_status(ServeError::Busy).into_http() } else { rest::overloaded() }
+    if is_grpc { to_grpc_status(ServeError::Busy).into_http() } else { rest::overloaded_response() }
 }
 
 #[cfg(test)]

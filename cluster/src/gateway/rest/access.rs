@@ -30,12 +30,12 @@ async fn execute(
 
 fn proposal_json(view: &ProposalView, now_ms: u64) -> Value {
     let proposal = &view.proposal;
-    let hash = if view.is_hidden { String::new() } else { proposal.hash() };
+    let hash = if view.is_hidden { String::new() } else { proposal.approval_hash() };
     json!({
         "id": proposal.id, "operation": proposal.operation, "text": proposal.text, "reason": proposal.reason,
         "hash": hash, "by": proposal.by, "made_at": format_timestamp(proposal.made_at),
         "expires_at": format_timestamp(proposal.expires_at), "status": proposal.status_at(now_ms),
-        "decided_by": proposal.decided_by(), "rejection": proposal.rejection(), "effects": view.effects,
+        "decided_by": proposal.decided_by(), "rejection": proposal.rejection_reason(), "effects": view.effects,
         "may_approve": view.may_release, "may_withdraw": view.may_withdraw, "hidden": view.is_hidden,
     })
 }
@@ -52,7 +52,7 @@ fn proposal_id(text: &str) -> Result<u64, ExecuteError> {
 
 pub(super) fn list_proposals(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let status = page.query.text("status");
+        let status = page.query.parameter_text("status");
         if status.is_some_and(|status| !PROPOSAL_STATUSES.contains(&status)) {
             return Err(invalid_field("status", format!("must be one of {}", PROPOSAL_STATUSES.join(", "))));
         }
@@ -91,15 +91,15 @@ fn owned_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     parse_string(json, path).map(str::to_owned)
 }
 
-pub(super) fn approve(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn handle_approve_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let id = proposal_id(page.id)?;
-        let hash = read_fields(page.body, &["hash"], |fields| fields.required("hash", owned_text))?;
+        let hash = read_fields(page.body, &["hash"], |fields| fields.parse_required("hash", owned_text))?;
         approve_or_withdraw_proposal(page, id, AccessRequest::Release { id, hash }).await
     })
 }
 
-pub(super) fn withdraw(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn handle_withdraw_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let id = proposal_id(page.id)?;
         approve_or_withdraw_proposal(page, id, AccessRequest::Withdraw { id }).await
@@ -125,11 +125,11 @@ pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse
 }
 
 fn parse_principal(json: &Json, path: &FieldPath) -> Result<Principal, FieldError> {
-    parse_string(json, path)?.parse::<Principal>().map_err(|reason| path.error(reason))
+    parse_string(json, path)?.parse::<Principal>().map_err(|reason| path.field_error(reason))
 }
 
 fn parse_role(json: &Json, path: &FieldPath) -> Result<Role, FieldError> {
-    parse_string(json, path)?.parse::<Role>().map_err(|reason| path.error(reason))
+    parse_string(json, path)?.parse::<Role>().map_err(|reason| path.field_error(reason))
 }
 
 fn parse_ledger_codes(json: &Json, path: &FieldPath) -> Result<BTreeSet<u32>, FieldError> {
@@ -148,21 +148,21 @@ fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<BTreeSet<String>, 
 
 /// Parses a scope. An unknown field is an error, because a misspelt restriction would widen the grant.
 fn parse_scope(json: &Json, path: &FieldPath) -> Result<Scope, FieldError> {
-    let fields = ObjectFields::of(json, path, &["ledgers", "products", "up_to", "per_day"])?;
+    let fields = ObjectFields::from_json(json, path, &["ledgers", "products", "up_to", "per_day"])?;
     Ok(Scope {
-        ledgers: fields.optional("ledgers", parse_ledger_codes)?.unwrap_or_default(),
-        products: fields.optional("products", parse_product_ids)?.unwrap_or_default(),
-        up_to: fields.optional("up_to", parse_integer)?,
-        per_day: fields.optional("per_day", parse_integer)?,
+        ledgers: fields.parse_optional("ledgers", parse_ledger_codes)?.unwrap_or_default(),
+        products: fields.parse_optional("products", parse_product_ids)?.unwrap_or_default(),
+        up_to: fields.parse_optional("up_to", parse_integer)?,
+        per_day: fields.parse_optional("per_day", parse_integer)?,
     })
 }
 
 fn parse_grant(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
     Ok(AccessCommand::Grant {
-        principal: fields.required("principal", parse_principal)?,
-        role: fields.required("role", parse_role)?,
-        scope: fields.optional("scope", parse_scope)?.unwrap_or_default(),
-        person: fields.optional("person", parse_principal)?,
+        principal: fields.parse_required("principal", parse_principal)?,
+        role: fields.parse_required("role", parse_role)?,
+        scope: fields.parse_optional("scope", parse_scope)?.unwrap_or_default(),
+        person: fields.parse_optional("person", parse_principal)?,
     })
 }
 
@@ -175,8 +175,8 @@ pub(super) fn handle_grant_role(page: JsonEndpointRequest<'_>) -> JsonEndpointRe
 
 fn parse_revocation(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
     Ok(AccessCommand::Revoke {
-        principal: fields.required("principal", parse_principal)?,
-        role: fields.optional("role", parse_role)?,
+        principal: fields.parse_required("principal", parse_principal)?,
+        role: fields.parse_optional("role", parse_role)?,
     })
 }
 
@@ -189,8 +189,8 @@ pub(super) fn handle_revoke_role(page: JsonEndpointRequest<'_>) -> JsonEndpointR
 
 pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let filter = |name: &str| page.query.text(name).unwrap_or_default().to_owned();
-        let who = page.query.text("who").map(str::parse::<Principal>).transpose();
+        let filter = |name: &str| page.query.parameter_text(name).unwrap_or_default().to_owned();
+        let who = page.query.parameter_text("who").map(str::parse::<Principal>).transpose();
         let who = who.map_err(|reason| invalid_field("who", reason))?;
         let query = AuditQuery {
             who: who.map(|who| who.to_string()).unwrap_or_default(),

@@ -1,6 +1,6 @@
 //! Extracts and parses a request body, reporting failures in the API's standard error format.
 
-use super::error;
+use super::error_response_for_status;
 use crate::config::REQUEST_MB_MAX;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
@@ -13,9 +13,9 @@ use tonic::{Code, Status};
 /// Parses a body as JSON.
 pub(super) fn parse_body(body: &[u8]) -> Result<Json<'_>, FieldError> {
     let text = std::str::from_utf8(body).map_err(|error| {
-        FieldPath::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
+        FieldPath::Root.field_error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
     })?;
-    parse_request(text).map_err(|malformed| FieldPath::Root.error(malformed.to_string()))
+    parse_request(text).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))
 }
 
 /// Parses a body that is an object with the `known` fields.
@@ -25,7 +25,7 @@ pub(super) fn read_fields<T>(
     read: fn(&ObjectFields<'_, '_>) -> Result<T, FieldError>,
 ) -> Result<T, FieldError> {
     let (json, root) = (parse_body(body)?, FieldPath::Root);
-    let fields = ObjectFields::of(&json, &root, known)?;
+    let fields = ObjectFields::from_json(&json, &root, known)?;
     read(&fields)
 }
 
@@ -50,14 +50,14 @@ impl<S: Send + Sync> FromRequest<S> for FullBody {
                 } else {
                     StatusCode::TOO_MANY_REQUESTS
                 };
-                return Err(error(code, "", status.message()));
+                return Err(error_response_for_status(code, "", status.message()));
             }
             cause = source.source();
         }
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
             let reason = format!("the body exceeds the limit of {REQUEST_MB_MAX} MiB: send several requests");
-            return Err(error(StatusCode::PAYLOAD_TOO_LARGE, "", &reason));
+            return Err(error_response_for_status(StatusCode::PAYLOAD_TOO_LARGE, "", &reason));
         }
-        Err(error(rejection.status(), "", &rejection.body_text()))
+        Err(error_response_for_status(rejection.status(), "", &rejection.body_text()))
     }
 }

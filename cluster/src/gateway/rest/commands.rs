@@ -12,32 +12,37 @@ use std::borrow::Cow;
 pub(super) type ParsedCommand = Result<ExecCommand, FieldError>;
 
 /// Returns the command with this `op` and these fields.
-pub(super) fn with_fields<'a>(op: &'a str, mut fields: Vec<(Cow<'a, str>, Json<'a>)>) -> ParsedCommand {
+pub(super) fn parse_command_from_fields<'a>(
+    op: &'a str,
+    mut fields: Vec<(Cow<'a, str>, Json<'a>)>,
+) -> ParsedCommand {
     fields.insert(0, ("op".into(), Json::Text(op.into())));
     parse_command(&Json::Object(fields))
 }
 
 /// Parses a complete `fen exec` line.
 pub(super) fn from_line(line: &str) -> ParsedCommand {
-    parse_command(&parse_request(line).map_err(|malformed| FieldPath::Root.error(malformed.to_string()))?)
+    parse_command(
+        &parse_request(line).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))?,
+    )
 }
 
 /// Parses a body that is a `fen exec` command without its `op` field.
 pub(super) fn from_body(op: &str, bytes: &[u8]) -> ParsedCommand {
     let Json::Object(fields) = body::parse_body(bytes)? else {
-        return Err(FieldPath::Root.error("must be an object"));
+        return Err(FieldPath::Root.field_error("must be an object"));
     };
-    with_fields(op, fields)
+    parse_command_from_fields(op, fields)
 }
 
 /// Returns a lookup of one id.
 pub(super) fn lookup_command(op: &str, id: &str) -> ParsedCommand {
-    with_fields(op, vec![("ids".into(), Json::List(vec![Json::Text(id.into())]))])
+    parse_command_from_fields(op, vec![("ids".into(), Json::List(vec![Json::Text(id.into())]))])
 }
 
 /// Returns a report on one account.
 pub(super) fn account_report_command(op: &str, account: u128) -> ParsedCommand {
-    with_fields(op, vec![("account_id".into(), Json::Text(account.to_string().into()))])
+    parse_command_from_fields(op, vec![("account_id".into(), Json::Text(account.to_string().into()))])
 }
 
 /// Converts a value of the query string. It stays a string unless it is a valid value of a flag.
@@ -54,7 +59,10 @@ pub(super) fn report_command<'a>(
     if !loan_id.is_empty() && values.iter().all(|(name, _)| *name != "loan_id") {
         values.push(("loan_id", Json::Text(loan_id.into())));
     }
-    with_fields(op, values.into_iter().map(|(name, value)| (Cow::Borrowed(name), value)).collect())
+    parse_command_from_fields(
+        op,
+        values.into_iter().map(|(name, value)| (Cow::Borrowed(name), value)).collect(),
+    )
 }
 
 /// Returns a filter on an account's entries, from a query string such as `limit=20&reversed=true`. The
@@ -68,7 +76,7 @@ pub(super) fn account_filter(op: &str, id: &str, query: &str) -> ParsedCommand {
     for (name, value) in pairs.iter().map(|(name, value)| (*name, &**value)).chain(defaults) {
         filter.push((Cow::Borrowed(name), parameter_value(value, true)));
     }
-    with_fields(op, vec![("filter".into(), Json::Object(filter))])
+    parse_command_from_fields(op, vec![("filter".into(), Json::Object(filter))])
 }
 
 #[cfg(test)]

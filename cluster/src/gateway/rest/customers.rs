@@ -26,7 +26,7 @@ pub(super) fn customer_number(id: u128) -> u64 {
 fn personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     let value = parse_string(json, path)?;
     if value.len() > TEXT_BYTES_MAX {
-        return Err(path.error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
+        return Err(path.field_error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
     }
     Ok(value.to_owned())
 }
@@ -68,7 +68,7 @@ pub(super) fn lookup_customer(page: JsonEndpointRequest<'_>) -> JsonEndpointResp
 fn parse_details(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
-        if let Some(value) = fields.optional(field.name(), personal_text)? {
+        if let Some(value) = fields.parse_optional(field.name(), personal_text)? {
             details = details.with(field, &value);
         }
     }
@@ -101,14 +101,14 @@ pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointR
 
 fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let note = ContactNote {
-        id: fields.required("id", id)?,
-        on: fields.required("on", parse_date)?.to_string(),
-        loan_id: fields.required("loan_id", id)?,
-        author: fields.required("author", personal_text)?,
-        text: fields.required("text", personal_text)?,
+        id: fields.parse_required("id", id)?,
+        on: fields.parse_required("on", parse_date)?.to_string(),
+        loan_id: fields.parse_required("loan_id", id)?,
+        author: fields.parse_required("author", personal_text)?,
+        text: fields.parse_required("text", personal_text)?,
     };
     match note.validation_error() {
-        Some((field, reason)) => Err(fields.path_of(field).error(reason)),
+        Some((field, reason)) => Err(fields.path_of(field).field_error(reason)),
         None => Ok(CustomerDetails::default().with_contact_note(&note)),
     }
 }
@@ -122,10 +122,10 @@ pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointRes
 }
 
 fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
-    let text = fields.required("text", personal_text)?;
-    let limit: u16 = fields.optional("limit", parse_integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
+    let text = fields.parse_required("text", personal_text)?;
+    let limit: u16 = fields.parse_optional("limit", parse_integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
     if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
-        return Err(fields.path_of("limit").error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
+        return Err(fields.path_of("limit").field_error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
     }
     Ok((text, usize::from(limit)))
 }
@@ -152,7 +152,7 @@ pub(super) fn lookup_description(page: JsonEndpointRequest<'_>) -> JsonEndpointR
 }
 
 fn parse_description(fields: &ObjectFields) -> Result<(u128, String), FieldError> {
-    Ok((fields.required("debit_account_id", id)?, fields.required("text", personal_text)?))
+    Ok((fields.parse_required("debit_account_id", id)?, fields.parse_required("text", personal_text)?))
 }
 
 pub(super) fn put_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {

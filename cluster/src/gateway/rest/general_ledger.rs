@@ -13,12 +13,16 @@ use fen_json::{FieldError, FieldPath, Json, expect_list, id, parse_integer, pars
 use fen_terms::Day;
 
 fn required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
-    request.query.day(name)?.map(|date| Date::from(date).0).ok_or_else(|| invalid_field(name, "is missing"))
+    request
+        .query
+        .parse_date(name)?
+        .map(|date| Date::from(date).0)
+        .ok_or_else(|| invalid_field(name, "is missing"))
 }
 
 fn required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), ExecuteError> {
     // Rejects a range that ends before it starts.
-    request.query.period()?;
+    request.query.parse_period()?;
     Ok((required_day(request, "from")?, required_day(request, "to")?))
 }
 
@@ -26,16 +30,16 @@ fn parse_posting_side(json: &Json, path: &FieldPath) -> Result<PostingSide, Fiel
     match parse_string(json, path)? {
         "debit" => Ok(PostingSide::Debit),
         "credit" => Ok(PostingSide::Credit),
-        _ => Err(path.error("must be debit or credit")),
+        _ => Err(path.field_error("must be debit or credit")),
     }
 }
 
 fn parse_voucher_line(json: &Json, path: &FieldPath) -> Result<VoucherLine, FieldError> {
-    let fields = ObjectFields::of(json, path, &["account_id", "side", "amount"])?;
+    let fields = ObjectFields::from_json(json, path, &["account_id", "side", "amount"])?;
     Ok(VoucherLine {
-        account: AccountId::new(fields.required("account_id", id)?),
-        side: fields.required("side", parse_posting_side)?,
-        amount: fields.required("amount", parse_integer)?,
+        account: AccountId::new(fields.parse_required("account_id", id)?),
+        side: fields.parse_required("side", parse_posting_side)?,
+        amount: fields.parse_required("amount", parse_integer)?,
     })
 }
 
@@ -49,12 +53,13 @@ fn parse_voucher_lines(json: &Json, path: &FieldPath) -> Result<Vec<VoucherLine>
 
 fn parse_voucher(fields: &ObjectFields) -> Result<Voucher, FieldError> {
     let voucher = Voucher {
-        id: fields.required("id", id)?,
-        ledger: fields.required("ledger", parse_integer)?,
-        lines: fields.required("lines", parse_voucher_lines)?,
-        narrative: fields.required("narrative", |json, path| parse_string(json, path).map(str::to_owned))?,
+        id: fields.parse_required("id", id)?,
+        ledger: fields.parse_required("ledger", parse_integer)?,
+        lines: fields.parse_required("lines", parse_voucher_lines)?,
+        narrative: fields
+            .parse_required("narrative", |json, path| parse_string(json, path).map(str::to_owned))?,
     };
-    match voucher.legs() {
+    match voucher.build_legs() {
         Ok(_) => Ok(voucher),
         Err(error) => {
             let (field, reason) = error.field_and_reason();
@@ -75,7 +80,7 @@ pub(super) fn reverse_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
 
 pub(super) fn list_vouchers(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let (first, last) = required_period(request)?;
-    Ok(ok_json(request.services.vouchers(first, last)?.to_string()))
+    Ok(ok_json(request.services.list_vouchers(first, last)?.to_string()))
 }
 
 pub(super) fn balance_sheet(request: &WorkflowRequest<'_>) -> WorkflowResult {
@@ -87,6 +92,6 @@ pub(super) fn income_statement(request: &WorkflowRequest<'_>) -> WorkflowResult 
     Ok(ok_json(request.services.income_statement(first, last)?.to_string()))
 }
 
-pub(super) fn journal(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(request.services.journal(required_day(request, "date")?)?.to_string()))
+pub(super) fn serve_journal(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    Ok(ok_json(request.services.daily_journal(required_day(request, "date")?)?.to_string()))
 }

@@ -29,91 +29,93 @@ use std::time::Duration;
 const EXPORT_PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ReportQuery<'_> {
-    fn range<T: Copy + PartialOrd>(
+    fn parse_range<T: Copy + PartialOrd>(
         &self,
         name: &str,
         parse: impl Fn(&str) -> Result<Bounds<T>, String>,
     ) -> Result<Bounds<T>, ExecuteError> {
-        let range = self.text(name).map(|text| parse(text).map_err(|reason| invalid_field(name, reason)));
+        let range =
+            self.parameter_text(name).map(|text| parse(text).map_err(|reason| invalid_field(name, reason)));
         range.transpose().map(Option::unwrap_or_default)
     }
 
-    fn account(&self, name: &str) -> Result<Option<AccountId>, ExecuteError> {
-        self.text(name).map(|text| parse_id(text).map(AccountId::new)).transpose()
+    fn parse_account_id(&self, name: &str) -> Result<Option<AccountId>, ExecuteError> {
+        self.parameter_text(name).map(|text| parse_id(text).map(AccountId::new)).transpose()
     }
 
-    fn flags<T: Copy>(
+    fn parse_flags<T: Copy>(
         &self,
         name: &str,
         known: &[(&'static str, T)],
         none: T,
         with: impl Fn(T, T) -> T,
     ) -> Result<T, ExecuteError> {
-        let names = self.text(name).unwrap_or_default().split(',').filter(|name| !name.is_empty());
+        let names = self.parameter_text(name).unwrap_or_default().split(',').filter(|name| !name.is_empty());
         ranges::parse_flag_names(names, known, none, with).map_err(|reason| invalid_field(name, reason))
     }
 
-    fn direction(&self) -> Result<Direction, ExecuteError> {
+    fn parse_direction(&self) -> Result<Direction, ExecuteError> {
         Ok(if self.is_set("newest")? { Direction::NewestFirst } else { Direction::OldestFirst })
     }
 
-    fn number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, ExecuteError> {
+    fn parse_number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, ExecuteError> {
         let number = self
-            .text(name)
+            .parameter_text(name)
             .map(|text| text.parse::<T>().map_err(|_| invalid_field(name, "must be a number")));
         number.transpose()
     }
 }
 
 fn transfer_search(query: &ReportQuery<'_>) -> Result<wire::TransferSearch, ExecuteError> {
-    let flags = |name| query.flags(name, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
+    let flags =
+        |name| query.parse_flags(name, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
     let criteria = TransferSearch {
-        id: query.range("id", ranges::parse_id_range)?.map(TransferId::new),
-        debit_account_id: query.account("debit")?,
-        credit_account_id: query.account("credit")?,
-        account_id: query.account("account")?,
-        amount: query.range("amount", ranges::parse_integer_range)?.map(Amount::new),
-        pending_id: query.range("pending", ranges::parse_id_range)?.map(TransferId::new),
-        user_data_128: query.range("reference", ranges::parse_id_range)?,
-        user_data_64: query.range("user_data_64", ranges::parse_integer_range)?,
-        user_data_32: query.range("user_data_32", ranges::parse_integer_range)?,
-        timeout: query.range("timeout", ranges::parse_integer_range)?.map(TimeoutSeconds::new),
-        ledger: query.range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
-        code: query.range("code", ranges::parse_integer_range)?.map(Code::new),
+        id: query.parse_range("id", ranges::parse_id_range)?.map(TransferId::new),
+        debit_account_id: query.parse_account_id("debit")?,
+        credit_account_id: query.parse_account_id("credit")?,
+        account_id: query.parse_account_id("account")?,
+        amount: query.parse_range("amount", ranges::parse_integer_range)?.map(Amount::new),
+        pending_id: query.parse_range("pending", ranges::parse_id_range)?.map(TransferId::new),
+        user_data_128: query.parse_range("reference", ranges::parse_id_range)?,
+        user_data_64: query.parse_range("user_data_64", ranges::parse_integer_range)?,
+        user_data_32: query.parse_range("user_data_32", ranges::parse_integer_range)?,
+        timeout: query.parse_range("timeout", ranges::parse_integer_range)?.map(TimeoutSeconds::new),
+        ledger: query.parse_range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
+        code: query.parse_range("code", ranges::parse_integer_range)?.map(Code::new),
         flags: flags("flags")?,
         flags_without: flags("without")?,
-        direction: query.direction()?,
+        direction: query.parse_direction()?,
         limit: query.parse_limit()?,
         ..TransferSearch::default()
     };
-    let after = query.text("after").unwrap_or_default();
-    Ok(search::transfer_search_message(&criteria, &query.period()?, after))
+    let after = query.parameter_text("after").unwrap_or_default();
+    Ok(search::transfer_search_message(&criteria, &query.parse_period()?, after))
 }
 
 fn account_search(query: &ReportQuery<'_>) -> Result<wire::AccountSearch, ExecuteError> {
-    let flags = |name| query.flags(name, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
+    let flags = |name| query.parse_flags(name, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
     let amounts =
-        |name| Ok::<_, ExecuteError>(query.range(name, ranges::parse_integer_range)?.map(Amount::new));
+        |name| Ok::<_, ExecuteError>(query.parse_range(name, ranges::parse_integer_range)?.map(Amount::new));
     let criteria = AccountSearch {
-        id: query.range("id", ranges::parse_id_range)?.map(AccountId::new),
-        customer: query.number("customer")?,
+        id: query.parse_range("id", ranges::parse_id_range)?.map(AccountId::new),
+        customer: query.parse_number("customer")?,
         debits_pending: amounts("debits_pending")?,
         debits_posted: amounts("debits_posted")?,
         credits_pending: amounts("credits_pending")?,
         credits_posted: amounts("credits_posted")?,
-        user_data_128: query.range("reference", ranges::parse_id_range)?,
-        user_data_64: query.range("user_data_64", ranges::parse_integer_range)?,
-        user_data_32: query.range("user_data_32", ranges::parse_integer_range)?,
-        ledger: query.range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
-        code: query.range("code", ranges::parse_integer_range)?.map(Code::new),
+        user_data_128: query.parse_range("reference", ranges::parse_id_range)?,
+        user_data_64: query.parse_range("user_data_64", ranges::parse_integer_range)?,
+        user_data_32: query.parse_range("user_data_32", ranges::parse_integer_range)?,
+        ledger: query.parse_range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
+        code: query.parse_range("code", ranges::parse_integer_range)?.map(Code::new),
         flags: flags("flags")?,
         flags_without: flags("without")?,
-        direction: query.direction()?,
+        direction: query.parse_direction()?,
         limit: query.parse_limit()?,
         ..AccountSearch::default()
     };
-    let after = query.text("after").unwrap_or_default();
-    Ok(search::account_search_message(&criteria, &query.period()?, after))
+    let after = query.parameter_text("after").unwrap_or_default();
+    Ok(search::account_search_message(&criteria, &query.parse_period()?, after))
 }
 
 fn next_cursor(next_cursor: &str) -> Option<&str> {
@@ -142,17 +144,17 @@ pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpoi
     })
 }
 
-pub(super) fn turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn serve_turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let request = TurnoverQuery {
-            account_id: query.account("account")?,
-            ledger: query.number("ledger")?,
-            code: query.number("code")?,
-            period: query.period()?,
+            account_id: query.parse_account_id("account")?,
+            ledger: query.parse_number("ledger")?,
+            code: query.parse_number("code")?,
+            period: query.parse_period()?,
             split: if query.is_set("by_day")? { Split::Days } else { Split::Whole },
         };
-        let turnovers = gateway.turnover(search::turnover_message(&request), call).await?;
+        let turnovers = gateway.read_turnover(search::turnover_message(&request), call).await?;
         Ok(Some(report::format_turnover(&turnovers)))
     })
 }
@@ -178,7 +180,7 @@ where
         async move {
             let Some(next) = next else { return Ok(None) };
             let (rows, next) = match caller {
-                Some(caller) => caller.scope(page(next)).await?,
+                Some(caller) => caller.run_in_scope(page(next)).await?,
                 None => page(next).await?,
             };
             Ok::<_, ServeError>(Some((Bytes::from(rows), (page, next))))
@@ -203,13 +205,13 @@ fn parse_list<T>(
 /// complete would be worse.
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::of(query.as_deref(), parameters::EXPORT_TRANSFERS)?;
+        let query = ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_TRANSFERS)?;
         let number =
             |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
         let request = ExportRequest {
-            period: query.period()?,
-            ledgers: parse_list(query.text("ledger"), |text| number(text).map(LedgerCode::new))?,
-            accounts: parse_list(query.text("account"), |text| parse_id(text).map(AccountId::new))?,
+            period: query.parse_period()?,
+            ledgers: parse_list(query.parameter_text("ledger"), |text| number(text).map(LedgerCode::new))?,
+            accounts: parse_list(query.parameter_text("account"), |text| parse_id(text).map(AccountId::new))?,
         };
         Ok(export::export_message(&request))
     };
@@ -220,8 +222,9 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
     csv_response(&TRANSFER_COLUMNS, String::new(), move |after: String| {
         let (gateway, request) = (gateway.clone(), wire::ExportRequest { after, ..request.clone() });
         async move {
-            let page =
-                gateway.export(request, &CallContext::with_timeout(Some(EXPORT_PAGE_TIMEOUT), false)).await?;
+            let page = gateway
+                .read_export_page(request, &CallContext::with_timeout(Some(EXPORT_PAGE_TIMEOUT), false))
+                .await?;
             if let Some(error) = page.faults.first() {
                 return Err(ServeError::Rejected(error.clone()));
             }
@@ -239,13 +242,13 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
 /// Exports all accounts, each as of the time its page is read.
 pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::of(query.as_deref(), parameters::EXPORT_ACCOUNTS)?;
+        let query = ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_ACCOUNTS)?;
         let criteria = AccountSearch {
-            ledger: query.range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
-            code: query.range("code", ranges::parse_integer_range)?.map(Code::new),
+            ledger: query.parse_range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
+            code: query.parse_range("code", ranges::parse_integer_range)?.map(Code::new),
             ..AccountSearch::default()
         };
-        Ok(search::account_search_message(&criteria, &query.period()?, ""))
+        Ok(search::account_search_message(&criteria, &query.parse_period()?, ""))
     };
     let request = match parse_request() {
         Ok(request) => request,
@@ -282,7 +285,7 @@ fn format_proof_hashes(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
 pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let shard = query.number("shard")?.unwrap_or(0);
+        let shard = query.parse_number("shard")?.unwrap_or(0);
         let heads = gateway
             .fetch_history_heads(wire::HeadsRequest { shard, books: query.is_set("books")? }, call)
             .await?;
@@ -303,11 +306,12 @@ pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpoin
 pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let transfer = query.text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
+        let transfer =
+            query.parameter_text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
         let request = wire::InclusionRequest {
-            shard: query.number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?,
+            shard: query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?,
             transfer_id: records::halves(parse_id(transfer)?),
-            size: query.number("records")?.ok_or_else(|| invalid_field("records", "is missing"))?,
+            size: query.parse_number("records")?.ok_or_else(|| invalid_field("records", "is missing"))?,
             with_caller: query.is_set("who")?,
             is_order: false,
         };
@@ -332,8 +336,8 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
 pub(super) fn handle_consistency_proof(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let number = |name| query.number(name)?.ok_or_else(|| invalid_field(name, "is missing"));
-        let shard = query.number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?;
+        let number = |name| query.parse_number(name)?.ok_or_else(|| invalid_field(name, "is missing"));
+        let shard = query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?;
         let request = wire::ConsistencyRequest { shard, older: number("older")?, newer: number("newer")? };
         let reply = gateway.prove_consistency(request, call).await?;
         let body = serde_json::json!({

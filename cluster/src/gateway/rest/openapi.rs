@@ -7,9 +7,9 @@
 //! generated client send that header. This is for languages whose numbers are doubles.
 
 use super::parameters::RestQueryParameter;
-use super::routes::{GeneratedClientUsage, ROUTES, Route, RouteBody, RouteResponse};
-use super::schemas::{self, Schemas};
-use super::{error, json, operations};
+use super::routes::{GeneratedClientUsage, ROUTES, RestRoute, RouteBody, RouteResponse};
+use super::schemas::{self, SchemasByName};
+use super::{error_response_for_status, json_response_with_status, operations};
 use axum::extract::RawQuery;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -233,7 +233,7 @@ fn set_json_response(operation: &mut Value, schema: &str) {
 }
 
 /// Describes a `fen exec` response, of which a typed method returns the `first` result or the whole `list`.
-fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut Schemas) {
+fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut SchemasByName) {
     let released = [("Transfer", "Transfers"), ("BalanceLine", "BalanceLines")];
     let released = released.into_iter().find(|(item, _)| *item == result).map(|(_, name)| name.to_owned());
     set_json_response(operation, &released.unwrap_or_else(|| schemas::add_results(result, schemas)));
@@ -244,7 +244,7 @@ fn json_body(schema: &str, example: &Value) -> Value {
     value!({"required": true, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference(schema), "example": example}}})
 }
 
-fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
+fn route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
     let mut operation = base_operation(route.method, route.path, route.usage);
     operation["operationId"] = value!(route.name);
     operation["summary"] = value!(route.summary);
@@ -287,7 +287,7 @@ fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
     operation
 }
 
-fn report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
+fn report_operation(report: &ReportRoute, schemas: &mut SchemasByName) -> Value {
     let mut operation = base_operation("get", report.path, GeneratedClientUsage::Read);
     operation["operationId"] = value!(report_operation_id(report));
     operation["summary"] = value!(report.description.trim());
@@ -298,7 +298,8 @@ fn report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
         ReportParameters::Ids => set_json_response(&mut operation, result),
         ReportParameters::Query(_) => {
             let mut parameters = operation["parameters"].as_array().cloned().unwrap_or_default();
-            parameters.extend(super::parameters::of_report(report.form).iter().map(query_parameter));
+            parameters
+                .extend(super::parameters::report_query_parameters(report.form).iter().map(query_parameter));
             operation["parameters"] = Value::Array(parameters);
             set_json_response(&mut operation, result);
         }
@@ -322,7 +323,7 @@ fn report_operation_id(report: &ReportRoute) -> String {
     name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
 }
 
-fn write_operation(write: WriteOperation, schemas: &mut Schemas) -> Value {
+fn write_operation(write: WriteOperation, schemas: &mut SchemasByName) -> Value {
     let request = schemas::request_name(write);
     let schema = schemas.get(&request).cloned().unwrap_or_default();
     let usage = if schema["properties"].get("id").is_some() {
@@ -334,7 +335,7 @@ fn write_operation(write: WriteOperation, schemas: &mut Schemas) -> Value {
     operation["operationId"] = value!(operations::operation_id(write));
     operation["summary"] = value!(operations::summary(write));
     operation["x-fen-op"] = value!(write.name());
-    operation["requestBody"] = json_body(&request, &operations::example(write, &schema));
+    operation["requestBody"] = json_body(&request, &operations::example_request_body(write, &schema));
     let result = if write.spec().area == OperationArea::Loans { "LoanOutcome" } else { "AgreementOutcome" };
     set_results_response(&mut operation, result, "first", schemas);
     operation
@@ -343,9 +344,15 @@ fn write_operation(write: WriteOperation, schemas: &mut Schemas) -> Value {
 /// Serves the requested variant of the description.
 pub(super) async fn serve_description(RawQuery(query): RawQuery) -> Response {
     match query.as_deref().unwrap_or_default() {
-        "" => json(StatusCode::OK, DESCRIPTION.to_string()),
-        "numbers=text" => json(StatusCode::OK, with_numbers_as_text(DESCRIPTION.clone()).to_string()),
-        _other => error(StatusCode::BAD_REQUEST, "", "the only supported query is `numbers=text`"),
+        "" => json_response_with_status(StatusCode::OK, DESCRIPTION.to_string()),
+        "numbers=text" => {
+            json_response_with_status(StatusCode::OK, with_numbers_as_text(DESCRIPTION.clone()).to_string())
+        }
+        _other => error_response_for_status(
+            StatusCode::BAD_REQUEST,
+            "",
+            "the only supported query is `numbers=text`",
+        ),
     }
 }
 

@@ -52,7 +52,7 @@ macro_rules! summaries {
 fen_book::with_write_operations!(summaries);
 
 /// Returns the table's example as a request body. Its ids become strings, which is the documented form.
-pub(super) fn example(operation: WriteOperation, schema: &Value) -> Value {
+pub(super) fn example_request_body(operation: WriteOperation, schema: &Value) -> Value {
     let mut example: Value = serde_json::from_str(operation.spec().example).unwrap_or_default();
     if let Some(fields) = example.as_object_mut() {
         fields.remove("op");

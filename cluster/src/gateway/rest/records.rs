@@ -6,7 +6,7 @@
 //! is the leader, `Fen-Leader` identifies it.
 
 use super::body::FullBody;
-use super::{call_from_headers, error_response, json};
+use super::{call_from_headers, error_response, json_response_with_status};
 use crate::gateway::{ExecuteError, Gateway};
 use crate::shard::kind;
 use axum::extract::State;
@@ -53,10 +53,10 @@ async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(reco
 pub(super) async fn list_status_names() -> Response {
     let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number(), status.name()));
     let transfers = CreateTransferStatus::ALL.iter().map(|status| (status.number(), status.name()));
-    let body = value!({"accounts": by_number(accounts), "transfers": by_number(transfers)});
-    json(StatusCode::OK, body.to_string())
+    let body = value!({"accounts": status_names_by_number(accounts), "transfers": status_names_by_number(transfers)});
+    json_response_with_status(StatusCode::OK, body.to_string())
 }
 
-fn by_number(statuses: impl Iterator<Item = (u16, &'static str)>) -> Map<String, Value> {
+fn status_names_by_number(statuses: impl Iterator<Item = (u16, &'static str)>) -> Map<String, Value> {
     statuses.map(|(number, name)| (number.to_string(), Value::from(name))).collect()
 }

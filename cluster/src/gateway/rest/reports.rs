@@ -2,7 +2,10 @@
 //! `fen ... --json`.
 
 use super::parameters::{self, RestQueryParameter};
-use super::{JsonEndpointRequest, JsonEndpointResponse, Place, error, error_response, json};
+use super::{
+    JsonEndpointRequest, JsonEndpointResponse, Place, error_response, error_response_for_status,
+    json_response_with_status,
+};
 use crate::error::ServeError;
 use crate::gateway::{CallContext, ExecuteError, Gateway};
 use axum::body::{Body, Bytes};
@@ -44,7 +47,10 @@ pub(super) fn invalid_field(field: &str, reason: impl Into<String>) -> ExecuteEr
 }
 
 impl<'a> ReportQuery<'a> {
-    pub(super) fn of(text: Option<&'a str>, known: &[RestQueryParameter]) -> Result<Self, ExecuteError> {
+    pub(super) fn from_query_string(
+        text: Option<&'a str>,
+        known: &[RestQueryParameter],
+    ) -> Result<Self, ExecuteError> {
         let pairs = split_query_string(text.unwrap_or_default());
         let known: Vec<&str> = known.iter().map(|parameter| parameter.name).collect();
         match pairs.iter().find(|(name, _)| !known.contains(name)) {
@@ -59,19 +65,19 @@ impl<'a> ReportQuery<'a> {
         }
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
+    pub(super) fn parameter_text(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(given, _)| *given == name).map(|(_, value)| &**value)
     }
 
-    pub(super) fn day(&self, name: &str) -> Result<Option<BusinessDate>, ExecuteError> {
-        let Some(text) = self.text(name) else { return Ok(None) };
+    pub(super) fn parse_date(&self, name: &str) -> Result<Option<BusinessDate>, ExecuteError> {
+        let Some(text) = self.parameter_text(name) else { return Ok(None) };
         let day = Day::parse(text)
             .ok_or_else(|| invalid_field(name, format!("'{text}' is not a date like 2026-03-02")))?;
         Ok(Some(BusinessDate::new(day.number())))
     }
 
     pub(super) fn is_set(&self, name: &str) -> Result<bool, ExecuteError> {
-        match self.text(name) {
+        match self.parameter_text(name) {
             None | Some("false") => Ok(false),
             Some("true" | "") => Ok(true),
             Some(_) => Err(invalid_field(name, "must be true or false")),
@@ -79,12 +85,12 @@ impl<'a> ReportQuery<'a> {
     }
 
     pub(super) fn parse_limit(&self) -> Result<u32, ExecuteError> {
-        parse_limit(self.text("limit"))
+        parse_limit(self.parameter_text("limit"))
     }
 
-    pub(super) fn period(&self) -> Result<Period, ExecuteError> {
-        let (from, to) = (self.day("from")?, self.day("to")?);
-        let is_by_value = match self.text("by") {
+    pub(super) fn parse_period(&self) -> Result<Period, ExecuteError> {
+        let (from, to) = (self.parse_date("from")?, self.parse_date("to")?);
+        let is_by_value = match self.parameter_text("by") {
             None | Some("booked") => false,
             Some("value") => true,
             Some(_) => return Err(invalid_field("by", "must be booked or value")),
@@ -120,9 +126,9 @@ pub(super) fn malformed_reply(reason: impl Into<String>) -> ExecuteError {
 pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: &CallContext) -> Response {
     match result {
         Err(reason) => error_response(&reason),
-        Ok(None) => error(StatusCode::NOT_FOUND, "id", "no record has this id"),
+        Ok(None) => error_response_for_status(StatusCode::NOT_FOUND, "id", "no record has this id"),
         Ok(Some(body)) => {
-            let mut response = json(StatusCode::OK, body);
+            let mut response = json_response_with_status(StatusCode::OK, body);
             if let Some(age) = call.age_ms() {
                 response.headers_mut().insert(AGE_KEY, HeaderValue::from(age));
             }
@@ -132,7 +138,7 @@ pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: 
 }
 
 /// Returns the caller that submitted each transfer, if the query requests it.
-async fn submitters(
+async fn look_up_submitters(
     gateway: &Gateway,
     query: &ReportQuery<'_>,
     ids: Vec<u128>,
@@ -146,17 +152,17 @@ pub(super) fn account_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointRe
     Box::pin(async move {
         let request = wire::StatementRequest {
             account_id: records::halves(parse_id(account)?),
-            period: statements::period_message(&query.period()?),
+            period: statements::period_message(&query.parse_period()?),
             newest_first: query.is_set("newest")?,
-            after: query.text("after").unwrap_or_default().to_owned(),
+            after: query.parameter_text("after").unwrap_or_default().to_owned(),
             limit: query.parse_limit()?,
         };
-        let reply = gateway.statement(request, call).await?;
+        let reply = gateway.read_statement_page(request, call).await?;
         let Some((statement, next)) = statements::statement(&reply).map_err(malformed_reply)? else {
             return Ok(None);
         };
         let ids = statement.lines.iter().map(|line| line.transfer.id.get()).collect();
-        let submitted_by = submitters(gateway, query, ids, call).await?;
+        let submitted_by = look_up_submitters(gateway, query, ids, call).await?;
         Ok(Some(report::statement_with_requesters(&statement, next.as_deref(), &submitted_by)))
     })
 }
@@ -174,7 +180,7 @@ pub(super) fn loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
         let Some(postings) = reply.map(|reply| statements::loan_postings(&reply)) else { return Ok(None) };
         let postings = postings.map_err(malformed_reply)?;
         let ids = postings.iter().map(|posting| posting.id.get()).collect();
-        let submitted_by = submitters(gateway, query, ids, call).await?;
+        let submitted_by = look_up_submitters(gateway, query, ids, call).await?;
         Ok(Some(report::loan_postings_with_requesters(loan, &postings, &submitted_by)))
     })
 }
@@ -182,7 +188,7 @@ pub(super) fn loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
 pub(super) fn general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let as_of = query.day("as_of")?.map(BusinessDate::get);
+        let as_of = query.parse_date("as_of")?.map(BusinessDate::get);
         let reply = gateway.general_ledger(wire::GeneralLedgerRequest { as_of }, call).await?;
         let lines: Option<Vec<_>> = reply.lines.iter().map(reports::line).collect();
         let lines = lines.ok_or_else(|| malformed_reply("a sum in the reply is not a valid number"))?;
@@ -190,8 +196,10 @@ pub(super) fn general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
     })
 }
 
-pub(super) fn portfolio(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    Box::pin(async move { Ok(Some(report::format_portfolio(&page.gateway.portfolio(page.call).await?))) })
+pub(super) fn serve_portfolio(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    Box::pin(async move {
+        Ok(Some(report::format_portfolio(&page.gateway.read_loan_portfolio(page.call).await?)))
+    })
 }
 
 pub(super) fn day_end_status(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -230,14 +238,14 @@ pub(super) async fn stream_change_feed(
     RawQuery(query): RawQuery,
 ) -> Response {
     let open_feed = || {
-        let query = ReportQuery::of(query.as_deref(), parameters::FEED)?;
+        let query = ReportQuery::from_query_string(query.as_deref(), parameters::FEED_PARAMETERS)?;
         let number = |name: &str| {
-            let parsed = query.text(name).map(str::parse::<u32>).transpose();
+            let parsed = query.parameter_text(name).map(str::parse::<u32>).transpose();
             parsed.map_err(|_| invalid_field(name, "must be a number"))
         };
-        let product = query.text("product").map(parse_id).transpose()?;
+        let product = query.parameter_text("product").map(parse_id).transpose()?;
         let request = wire::FeedRequest {
-            from: query.text("from").unwrap_or_default().to_owned(),
+            from: query.parameter_text("from").unwrap_or_default().to_owned(),
             ledger: number("ledger")?,
             code: number("code")?,
             product_id: product.map(|id| records::halves(id).unwrap_or_default()),
@@ -293,8 +301,8 @@ mod tests {
 
     fn describe_parsed_query(text: &str) -> String {
         let parse = || {
-            let query = ReportQuery::of(Some(text), parameters::STATEMENT)?;
-            Ok((query.period()?, query.is_set("newest")?, query.parse_limit()?))
+            let query = ReportQuery::from_query_string(Some(text), parameters::STATEMENT_PARAMETERS)?;
+            Ok((query.parse_period()?, query.is_set("newest")?, query.parse_limit()?))
         };
         match parse() {
             Ok((period, newest, limit)) => format!("{period:?} {newest} {limit}"),
@@ -305,8 +313,12 @@ mod tests {
 
     #[test]
     fn percent_encoded_positions_are_decoded() {
-        let query = ReportQuery::of(Some("from=1%3A5.2.77%2C2%3A9.9.9&follow=true"), parameters::FEED).ok();
-        assert_eq!(query.unwrap().text("from"), Some("1:5.2.77,2:9.9.9"));
+        let query = ReportQuery::from_query_string(
+            Some("from=1%3A5.2.77%2C2%3A9.9.9&follow=true"),
+            parameters::FEED_PARAMETERS,
+        )
+        .ok();
+        assert_eq!(query.unwrap().parameter_text("from"), Some("1:5.2.77,2:9.9.9"));
     }
 
     #[test]

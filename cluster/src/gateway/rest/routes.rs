@@ -64,7 +64,7 @@ pub(super) enum GeneratedClientUsage {
 
 /// A REST endpoint.
 #[derive(Clone, Copy)]
-pub(crate) struct Route {
+pub(crate) struct RestRoute {
     pub(crate) method: &'static str,
     pub(crate) path: &'static str,
     /// The name in generated clients.
@@ -78,8 +78,8 @@ pub(crate) struct Route {
     pub(super) usage: GeneratedClientUsage,
 }
 
-const fn get(path: &'static str, name: &'static str, response: RouteResponse) -> Route {
-    Route {
+const fn http_get_route(path: &'static str, name: &'static str, response: RouteResponse) -> RestRoute {
+    RestRoute {
         method: "get",
         path,
         name,
@@ -92,11 +92,11 @@ const fn get(path: &'static str, name: &'static str, response: RouteResponse) ->
     }
 }
 
-const fn post(path: &'static str, name: &'static str, response: RouteResponse) -> Route {
-    Route { method: "post", usage: GeneratedClientUsage::Write, ..get(path, name, response) }
+const fn http_post_route(path: &'static str, name: &'static str, response: RouteResponse) -> RestRoute {
+    RestRoute { method: "post", usage: GeneratedClientUsage::Write, ..http_get_route(path, name, response) }
 }
 
-impl Route {
+impl RestRoute {
     const fn summary(self, summary: &'static str) -> Self {
         Self { summary, ..self }
     }
@@ -127,158 +127,158 @@ const PACKED_RECORDS_DESCRIPTION: &str = "At most 8,189 records of 128 bytes, li
      per record: timestamp (8), status number (2), padding (6).";
 
 /// All routes except those of reports and write operations.
-pub(crate) const ROUTES: &[Route] = &[
-    post("/v1/commands", "executeCommand", Object("Reply"))
+pub(crate) const ROUTES: &[RestRoute] = &[
+    http_post_route("/v1/commands", "executeCommand", Object("Reply"))
         .summary("Executes any `fen exec` command").body(RouteBody::Json("Command", r#"{"op":"lookup_accounts","ids":["1"]}"#)).usage(GeneratedClientUsage::Untyped),
-    post("/v1/accounts", "createAccounts", List("AccountOutcome"))
+    http_post_route("/v1/accounts", "createAccounts", List("AccountOutcome"))
         .summary("Opens accounts, with optional limits and opening balances").body(RouteBody::Json("CreateAccountsRequest", r#"{"events":[{"id":"1","ledger":156,"code":1}]}"#)),
-    get("/v1/accounts/{id}", "lookupAccount", Object("Position"))
+    http_get_route("/v1/accounts/{id}", "lookupAccount", Object("Position"))
         .summary("Returns an account with its limit and reserved amounts, read at one point in time"),
-    get("/v1/accounts/{id}/transfers", "getAccountTransfers", List("Transfer"))
+    http_get_route("/v1/accounts/{id}/transfers", "getAccountTransfers", List("Transfer"))
         .summary("Lists an account's transfers, oldest first").query(parameters::ACCOUNT_ENTRIES_PARAMETERS),
-    get("/v1/accounts/{id}/balances", "getAccountBalances", List("BalanceLine"))
+    http_get_route("/v1/accounts/{id}/balances", "getAccountBalances", List("BalanceLine"))
         .summary("Lists an account's balances after each of its transfers, oldest first; requires the \
          account's history flag").query(parameters::ACCOUNT_ENTRIES_PARAMETERS),
-    get("/v1/accounts/{id}/statement", "getAccountStatement", Page("Statement", "lines"))
+    http_get_route("/v1/accounts/{id}/statement", "getAccountStatement", Page("Statement", "lines"))
         .summary("Returns a page of an account's statement: entries with the balance after each. For an \
-         internal bank account, the parts on all shards are merged in timestamp order").requires(Op::ReadTransfers).query(parameters::STATEMENT),
-    post("/v1/limits", "setLimits", List("LimitOutcome"))
+         internal bank account, the parts on all shards are merged in timestamp order").requires(Op::ReadTransfers).query(parameters::STATEMENT_PARAMETERS),
+    http_post_route("/v1/limits", "setLimits", List("LimitOutcome"))
         .summary("Changes the limits of accounts").body(RouteBody::Json("SetLimitsRequest", r#"{"events":[{"account_id":"1","limit":"5000"}]}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
-    post("/v1/transfers", "createTransfers", List("TransferOutcome"))
+    http_post_route("/v1/transfers", "createTransfers", List("TransferOutcome"))
         .summary("Posts transfers; with `balances`, each result includes the resulting balances of both accounts").body(RouteBody::Json("CreateTransfersRequest", r#"{"events":[{"id":"9","debit_account_id":"1","credit_account_id":"2","amount":"100","ledger":156,"code":1}]}"#)),
-    get("/v1/transfers/{id}", "lookupTransfer", Object("Transfer"))
+    http_get_route("/v1/transfers/{id}", "lookupTransfer", Object("Transfer"))
         .summary("Returns a transfer"),
-    post("/v1/chains/post", "postPendingChains", List("ChainOutcome"))
+    http_post_route("/v1/chains/post", "postPendingChains", List("ChainOutcome"))
         .summary("Posts all pending transfers of each chain atomically").body(RouteBody::Json("PostPendingChainsRequest", r#"{"events":[{"id":"20","pending_id":"10"}]}"#)),
-    post("/v1/chains/void", "voidPendingChains", List("ChainOutcome"))
+    http_post_route("/v1/chains/void", "voidPendingChains", List("ChainOutcome"))
         .summary("Voids all pending transfers of each chain atomically").body(RouteBody::Json("VoidPendingChainsRequest", r#"{"events":[{"id":"20","pending_id":"10"}]}"#)),
-    post("/v1/records/accounts", "createAccountRecords", Binary(&["application/octet-stream"]))
+    http_post_route("/v1/records/accounts", "createAccountRecords", Binary(&["application/octet-stream"]))
         .summary("Opens accounts given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::Untyped),
-    post("/v1/records/transfers", "createTransferRecords", Binary(&["application/octet-stream"]))
+    http_post_route("/v1/records/transfers", "createTransferRecords", Binary(&["application/octet-stream"]))
         .summary("Posts transfers given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::Untyped),
-    get("/v1/records/statuses", "getStatuses", Object("StatusNames"))
+    http_get_route("/v1/records/statuses", "getStatuses", Object("StatusNames"))
         .summary("Lists status names by number. Numbers never change; later releases may add more").unrestricted().usage(GeneratedClientUsage::Untyped),
-    post("/v1/products", "putProduct", First("ProductOutcome"))
+    http_post_route("/v1/products", "putProduct", First("ProductOutcome"))
         .summary("Registers a loan product, or a new version of one, on every shard").body(RouteBody::Json("PutProductRequest", r#"{"id":"1","ledger":156,"annual_rate":"12","periods":3,"period":{"unit":"month","every":1}}"#)),
-    get("/v1/products/{id}", "lookupProduct", Object("LoanProduct"))
+    http_get_route("/v1/products/{id}", "lookupProduct", Object("LoanProduct"))
         .summary("Returns the current version of a loan product"),
-    post("/v1/deposit-products", "putDepositProduct", First("AgreementOutcome"))
+    http_post_route("/v1/deposit-products", "putDepositProduct", First("AgreementOutcome"))
         .summary("Registers a deposit product, or a new version of one, on every shard").body(RouteBody::Json("PutDepositProductRequest", r#"{"id":"2","ledger":156,"annual_rate":"1.5"}"#)),
-    post("/v1/loans/{what}", "createLoanEvents", Object("Outcomes"))
+    http_post_route("/v1/loans/{what}", "createLoanEvents", Object("Outcomes"))
         .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(GeneratedClientUsage::Untyped),
-    get("/v1/loans/{what}/statement", "getLoanStatement", Object("LoanStatement"))
+    http_get_route("/v1/loans/{what}/statement", "getLoanStatement", Object("LoanStatement"))
         .summary("Lists the postings of one loan's events").requires(Op::ReadLoans).query(parameters::LOAN_STATEMENT),
-    post("/v1/day-ends", "closeDays", First("DayEndOutcome"))
+    http_post_route("/v1/day-ends", "closeDays", First("DayEndOutcome"))
         .summary("Closes a business day on every shard; if the call is interrupted, the cluster continues, \
          and repeating the call waits for completion").body(RouteBody::Json("CloseDaysRequest", r#"{"through":"2026-03-31"}"#)),
-    get("/v1/day-ends", "getDayEnd", Object("DayEndStatus"))
+    http_get_route("/v1/day-ends", "getDayEnd", Object("DayEndStatus"))
         .summary("Returns the progress of end-of-day processing, which is that of the slowest shard").requires(Op::ReadProducts),
-    get("/v1/trial-balance", "getTrialBalance", Object("LedgerTotalsList"))
+    http_get_route("/v1/trial-balance", "getTrialBalance", Object("LedgerTotalsList"))
         .summary("Returns the totals of each ledger over all shards").requires(Op::ReadSums),
-    get("/v1/feed", "readFeed", Stream("application/x-ndjson"))
+    http_get_route("/v1/feed", "readFeed", Stream("application/x-ndjson"))
         .summary("Streams the change feed from any position as newline-delimited JSON, one change per line, \
          ordered within each shard. Resuming from the position of the last processed line delivers \
          every change at least once; if the connection ends early, reconnect. Lines are {position, \
          change, account or transfer}, where change is opened, transfer, expired or burned; or \
-         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED).usage(GeneratedClientUsage::Untyped),
-    get("/v1/general-ledger", "getGeneralLedger", Object("TrialBalance"))
+         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+    http_get_route("/v1/general-ledger", "getGeneralLedger", Object("TrialBalance"))
         .summary("Returns account totals by ledger and code over all shards, either now or at the end of a \
          business date").requires(Op::ReadSums).query(parameters::GENERAL_LEDGER),
-    get("/v1/portfolio", "getPortfolio", Object("Portfolio"))
+    http_get_route("/v1/portfolio", "getPortfolio", Object("Portfolio"))
         .summary("Returns the loan portfolio by product, class, stage, age and vintage, over all shards").requires(Op::ReadSums),
-    get("/v1/search/transfers", "searchTransfers", Page("TransferPage", "transfers"))
+    http_get_route("/v1/search/transfers", "searchTransfers", Page("TransferPage", "transfers"))
         .summary("Searches transfers by any combination of fields and ranges. A cross-shard payment is \
          returned once, from payer to payee").requires(Op::Search).query(parameters::SEARCH_TRANSFERS),
-    get("/v1/search/accounts", "searchAccounts", Page("AccountPage", "accounts"))
+    http_get_route("/v1/search/accounts", "searchAccounts", Page("AccountPage", "accounts"))
         .summary("Searches the current state of accounts by any combination of fields and ranges. An internal \
          bank account shows the sums of its parts").requires(Op::Search).query(parameters::SEARCH_ACCOUNTS),
-    get("/v1/turnover", "getTurnover", Object("Turnovers"))
+    http_get_route("/v1/turnover", "getTurnover", Object("Turnovers"))
         .summary("Returns sums and counts by ledger and code, for a period or per day. A cross-shard transfer \
-         is counted once").requires(Op::ReadSums).query(parameters::TURNOVER),
-    get("/v1/export/transfers", "exportTransfers", Stream("text/csv"))
+         is counted once").requires(Op::ReadSums).query(parameters::TURNOVER_PARAMETERS),
+    http_get_route("/v1/export/transfers", "exportTransfers", Stream("text/csv"))
         .summary("Exports all records in a range as CSV, with a header and one row per record, shard by \
          shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS).usage(GeneratedClientUsage::Untyped),
-    get("/v1/export/accounts", "exportAccounts", Stream("text/csv"))
+    http_get_route("/v1/export/accounts", "exportAccounts", Stream("text/csv"))
         .summary("Exports all accounts as CSV in the order they were opened; the date range selects the \
          opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS).usage(GeneratedClientUsage::Untyped),
-    get("/v1/proof/heads", "getProofHeads", Object("ProofHeads"))
+    http_get_route("/v1/proof/heads", "getProofHeads", Object("ProofHeads"))
         .summary("Returns the digest contents of each shard, for the key holder to sign").requires(Op::ReadHeads).query(parameters::HISTORY_HEADS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
-    get("/v1/proof/inclusion", "proveInclusion", Object("InclusionProof"))
+    http_get_route("/v1/proof/inclusion", "proveInclusion", Object("InclusionProof"))
         .summary("Proves that a transfer is among the first records of a shard").requires(Op::Prove).query(parameters::INCLUSION_PROOF_PARAMETERS).usage(GeneratedClientUsage::Untyped),
-    get("/v1/proof/consistency", "proveConsistency", Object("ConsistencyProof"))
+    http_get_route("/v1/proof/consistency", "proveConsistency", Object("ConsistencyProof"))
         .summary("Proves that a shard's history extends its earlier history").requires(Op::ReadHeads).query(parameters::CONSISTENCY_PROOF_PARAMETERS).usage(GeneratedClientUsage::Untyped),
-    get("/v1/customers/{id}", "lookupCustomer", Object("Customer"))
+    http_get_route("/v1/customers/{id}", "lookupCustomer", Object("Customer"))
         .summary("Returns a customer's personal data, by customer number or by the id of one of their accounts"),
-    post("/v1/customers/{id}", "putCustomer", Object("CustomerChange"))
+    http_post_route("/v1/customers/{id}", "putCustomer", Object("CustomerChange"))
         .summary("Creates a customer's record or changes the specified fields").body(RouteBody::Json("PutCustomerRequest", r#"{"name":"Li Wei","phone":"+86 21 5550 0100"}"#)),
-    post("/v1/customers/{id}/erase", "eraseCustomer", Object("CustomerChange"))
+    http_post_route("/v1/customers/{id}/erase", "eraseCustomer", Object("CustomerChange"))
         .summary("Permanently erases the personal data of a customer who has no balance and no open loan").requires(Op::EraseCustomer),
-    get("/v1/customers/{id}/contact-notes", "listContactNotes", Object("ContactNoteList"))
+    http_get_route("/v1/customers/{id}/contact-notes", "listContactNotes", Object("ContactNoteList"))
         .summary("Lists the collectors' notes about a customer, newest first"),
-    post("/v1/customers/{id}/contact-notes", "addContactNote", Object("CustomerChange"))
+    http_post_route("/v1/customers/{id}/contact-notes", "addContactNote", Object("CustomerChange"))
         .summary("Stores a collector's note; erasing the customer also erases it").body(RouteBody::Json("AddContactNoteRequest", r#"{"id":"1","on":"2026-04-03","loan_id":"100","author":"anna","text":"Will pay on market day"}"#)),
-    get("/v1/vouchers", "listVouchers", Object("VoucherList"))
+    http_get_route("/v1/vouchers", "listVouchers", Object("VoucherList"))
         .summary("Lists the manual journal vouchers booked in a period").query(parameters::DATE_RANGE_PARAMETERS),
-    post("/v1/vouchers", "postVoucher", Object("VoucherOutcome"))
+    http_post_route("/v1/vouchers", "postVoucher", Object("VoucherOutcome"))
         .summary("Posts a manual journal voucher atomically; it always needs maker-checker approval").body(RouteBody::Json("PostVoucherRequest", r#"{"id":"700","ledger":156,"narrative":"Rent for March","lines":[{"account_id":"2","side":"debit","amount":"300"},{"account_id":"1","side":"credit","amount":"100"},{"account_id":"3","side":"credit","amount":"200"}]}"#)),
-    post("/v1/vouchers/{id}/reverse", "reverseVoucher", Object("VoucherOutcome"))
+    http_post_route("/v1/vouchers/{id}/reverse", "reverseVoucher", Object("VoucherOutcome"))
         .summary("Reverses all lines of a voucher; it always needs maker-checker approval"),
-    get("/v1/accounting/balance-sheet", "getBalanceSheet", Object("FinancialStatements"))
+    http_get_route("/v1/accounting/balance-sheet", "getBalanceSheet", Object("FinancialStatements"))
         .summary("Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory").query(parameters::SINGLE_DATE_PARAMETERS),
-    get("/v1/accounting/income-statement", "getIncomeStatement", Object("FinancialStatements"))
+    http_get_route("/v1/accounting/income-statement", "getIncomeStatement", Object("FinancialStatements"))
         .summary("Returns the income statement of a period, by the same chart of accounts").query(parameters::DATE_RANGE_PARAMETERS),
-    get("/v1/accounting/journal", "getJournal", Object("DayJournal"))
+    http_get_route("/v1/accounting/journal", "getJournal", Object("DayJournal"))
         .summary("Returns the journal of a closed day, by the same chart of accounts").query(parameters::SINGLE_DATE_PARAMETERS),
-    post("/v1/customers/search", "searchCustomers", Object("CustomerMatches"))
+    http_post_route("/v1/customers/search", "searchCustomers", Object("CustomerMatches"))
         .summary("Searches for customers. It is a POST, so that names do not appear in URLs").body(RouteBody::Json("SearchCustomersRequest", r#"{"text":"Li Wei"}"#)).usage(GeneratedClientUsage::Read),
-    get("/v1/transfers/{id}/description", "lookupPaymentDescription", Object("PaymentDescription"))
+    http_get_route("/v1/transfers/{id}/description", "lookupPaymentDescription", Object("PaymentDescription"))
         .summary("Returns the description of a payment"),
-    post("/v1/transfers/{id}/description", "putPaymentDescription", Object("CustomerChange"))
+    http_post_route("/v1/transfers/{id}/description", "putPaymentDescription", Object("CustomerChange"))
         .summary("Stores the description of a payment, before or after the payment is made").body(RouteBody::Json("PutPaymentDescriptionRequest", r#"{"debit_account_id":"1","text":"Rent for March"}"#)),
-    get("/v1/proposals", "listProposals", Object("ProposalList"))
-        .summary("Lists pending and past proposals").query(parameters::PROPOSALS),
-    get("/v1/proposals/{id}", "lookupProposal", Object("Proposal"))
+    http_get_route("/v1/proposals", "listProposals", Object("ProposalList"))
+        .summary("Lists pending and past proposals").query(parameters::PROPOSAL_LIST_PARAMETERS),
+    http_get_route("/v1/proposals/{id}", "lookupProposal", Object("Proposal"))
         .summary("Returns a proposal with its effects"),
-    post("/v1/proposals/{id}/approve", "approveProposal", Object("Confirmation"))
+    http_post_route("/v1/proposals/{id}/approve", "approveProposal", Object("Confirmation"))
         .summary("Approves another person's proposal and executes it; returns 400 if the ledger rejects it").body(RouteBody::Json("ApproveProposalRequest", r#"{"hash":"the hash of the proposal"}"#)),
-    post("/v1/proposals/{id}/withdraw", "withdrawProposal", Object("Confirmation"))
+    http_post_route("/v1/proposals/{id}/withdraw", "withdrawProposal", Object("Confirmation"))
         .summary("Withdraws a proposal without executing it").usage(GeneratedClientUsage::WriteWithoutKey),
-    get("/v1/grants", "listGrants", Object("GrantList"))
+    http_get_route("/v1/grants", "listGrants", Object("GrantList"))
         .summary("Lists all current and past grants"),
-    post("/v1/grants", "grantRole", Object("Confirmation"))
+    http_post_route("/v1/grants", "grantRole", Object("Confirmation"))
         .summary("Grants a role; needs a second security officer once grants are enforced").body(RouteBody::Json("GrantRoleRequest", r#"{"principal":"person/clerk-1","role":"teller","scope":{"ledgers":[156],"up_to":"50000"}}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
-    post("/v1/grants/revoke", "revokeRole", Object("Confirmation"))
+    http_post_route("/v1/grants/revoke", "revokeRole", Object("Confirmation"))
         .summary("Revokes a role; needs a second security officer once grants are enforced").body(RouteBody::Json("RevokeRoleRequest", r#"{"principal":"person/clerk-1","role":"teller"}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
-    get("/v1/audit", "listAuditEntries", Object("AuditTrail"))
-        .summary("Returns the most recent matching audit entries of all nodes").query(parameters::AUDIT),
-    get("/v1/accounts/{id}/documents/statement", "getStatementDocument", Binary(DOCUMENT_TYPES))
+    http_get_route("/v1/audit", "listAuditEntries", Object("AuditTrail"))
+        .summary("Returns the most recent matching audit entries of all nodes").query(parameters::AUDIT_PARAMETERS),
+    http_get_route("/v1/accounts/{id}/documents/statement", "getStatementDocument", Binary(DOCUMENT_TYPES))
         .summary("Renders an account's statement").query(parameters::STATEMENT_DOCUMENT),
-    get("/v1/loans/{what}/documents/schedule", "getScheduleDocument", Binary(DOCUMENT_TYPES))
-        .summary("Renders a loan's repayment schedule").query(parameters::DOCUMENT),
-    get("/v1/loans/{what}/documents/reminder", "getReminderDocument", Binary(DOCUMENT_TYPES))
-        .summary("Renders the reminder for a loan that is past due").query(parameters::DOCUMENT),
-    get("/v1/transfers/{id}/documents/receipt", "getReceiptDocument", Binary(DOCUMENT_TYPES))
-        .summary("Renders the receipt for a payment").query(parameters::DOCUMENT),
-    post("/v1/payment-files", "submitPaymentFile", Object("PaymentFile"))
+    http_get_route("/v1/loans/{what}/documents/schedule", "getScheduleDocument", Binary(DOCUMENT_TYPES))
+        .summary("Renders a loan's repayment schedule").query(parameters::DOCUMENT_PARAMETERS),
+    http_get_route("/v1/loans/{what}/documents/reminder", "getReminderDocument", Binary(DOCUMENT_TYPES))
+        .summary("Renders the reminder for a loan that is past due").query(parameters::DOCUMENT_PARAMETERS),
+    http_get_route("/v1/transfers/{id}/documents/receipt", "getReceiptDocument", Binary(DOCUMENT_TYPES))
+        .summary("Renders the receipt for a payment").query(parameters::DOCUMENT_PARAMETERS),
+    http_post_route("/v1/payment-files", "submitPaymentFile", Object("PaymentFile"))
         .summary("Submits a payment file to this node, and executes it unless it needs approval").requires(Op::SubmitFile).query(parameters::SUBMIT_FILE).body(RouteBody::Binary("A payment file in any format that `fen batch submit` accepts")),
-    get("/v1/payment-files", "listPaymentFiles", Object("PaymentFileList"))
+    http_get_route("/v1/payment-files", "listPaymentFiles", Object("PaymentFileList"))
         .summary("Lists payment files").requires(Op::ReadFiles),
-    get("/v1/payment-files/{id}", "lookupPaymentFile", Object("PaymentFile"))
+    http_get_route("/v1/payment-files/{id}", "lookupPaymentFile", Object("PaymentFile"))
         .summary("Returns a payment file with its progress").requires(Op::ReadFiles),
-    post("/v1/payment-files/{id}/approve", "approvePaymentFile", Object("PaymentFile"))
+    http_post_route("/v1/payment-files/{id}/approve", "approvePaymentFile", Object("PaymentFile"))
         .summary("Approves another person's file, and executes it if this node stores it"),
-    post("/v1/payment-files/{id}/cancel", "cancelPaymentFile", Object("PaymentFile"))
+    http_post_route("/v1/payment-files/{id}/cancel", "cancelPaymentFile", Object("PaymentFile"))
         .summary("Cancels the items of a file that are not executed yet"),
-    post("/v1/payment-files/{id}/resume", "resumePaymentFile", Object("PaymentFile"))
+    http_post_route("/v1/payment-files/{id}/resume", "resumePaymentFile", Object("PaymentFile"))
         .summary("Executes the due items of a file that this node stores"),
-    get("/v1/payment-files/{id}/report", "getPaymentFileReport", Binary(&["text/csv", "application/x-ndjson", "application/xml"]))
+    http_get_route("/v1/payment-files/{id}/report", "getPaymentFileReport", Binary(&["text/csv", "application/x-ndjson", "application/xml"]))
         .summary("Returns the outcome of each item of a file that this node stores").requires(Op::ReadFiles).query(parameters::FILE_REPORT),
-    get("/v1/openapi.json", "getDescription", Plain)
+    http_get_route("/v1/openapi.json", "getDescription", Plain)
         .summary("Returns this API description").unrestricted().query(parameters::NUMBER_ENCODING_PARAMETERS).usage(GeneratedClientUsage::Untyped),
-    get("/metrics", "getMetrics", Plain)
+    http_get_route("/metrics", "getMetrics", Plain)
         .summary("Returns Prometheus metrics").unrestricted().usage(GeneratedClientUsage::Untyped),
-    get("/healthz", "isAlive", Plain)
+    http_get_route("/healthz", "isAlive", Plain)
         .summary("Liveness check; returns 503 with the reason if the process must be restarted").unrestricted().usage(GeneratedClientUsage::Untyped),
-    get("/readyz", "isReady", Plain)
+    http_get_route("/readyz", "isReady", Plain)
         .summary("Readiness check; returns 503 with one reason per line if the node should not receive traffic").unrestricted().usage(GeneratedClientUsage::Untyped),
 ];

@@ -30,7 +30,7 @@ use fen_json::responses::{HasSchema, MinorUnits, nullable_schema, schema_referen
 use serde_json::{Map, Value, json};
 
 /// Schemas by name.
-pub(super) type Schemas = Map<String, Value>;
+pub(super) type SchemasByName = Map<String, Value>;
 
 const SCHEMA_DECLARATION_FILES: [&str; 3] = [
     include_str!("schemas/ledger.txt"),
@@ -43,8 +43,8 @@ const OPERATION_FIELDS: &str = include_str!("schemas/operations.txt");
 const SUCCESS_STATUSES: [&str; 3] = ["created", "exists", "set"];
 
 /// Returns all named schemas.
-pub(super) fn all_named_schemas() -> Schemas {
-    let mut schemas = Schemas::new();
+pub(super) fn all_named_schemas() -> SchemasByName {
+    let mut schemas = SchemasByName::new();
     for text in SCHEMA_DECLARATION_FILES {
         add_declared_schemas(text, &mut schemas);
     }
@@ -83,7 +83,7 @@ pub(super) fn all_named_schemas() -> Schemas {
 }
 
 /// Returns the name of the schema of a `fen exec` response that lists `result`, and adds that schema.
-pub(super) fn add_results(result: &str, schemas: &mut Schemas) -> String {
+pub(super) fn add_results(result: &str, schemas: &mut SchemasByName) -> String {
     let name = format!("{result}Results");
     let properties =
         json!({"op": String::schema(), "results": {"type": "array", "items": schema_reference(result)}});
@@ -97,8 +97,8 @@ pub(super) fn request_name(operation: WriteOperation) -> String {
     format!("{operation:?}Request")
 }
 
-fn add_operation_requests(schemas: &mut Schemas) {
-    let mut declared = Schemas::new();
+fn add_operation_requests(schemas: &mut SchemasByName) {
+    let mut declared = SchemasByName::new();
     add_declared_schemas(OPERATION_FIELDS, &mut declared);
     let declared = Value::Object(declared);
     let usual = &declared["fields"];
@@ -124,7 +124,7 @@ fn add_operation_requests(schemas: &mut Schemas) {
     }
 }
 
-fn add_enumerations(schemas: &mut Schemas) {
+fn add_enumerations(schemas: &mut SchemasByName) {
     for (name, values) in
         enums::non_status_enumerations().into_iter().chain([("Role", Role::ALL.map(Role::name).to_vec())])
     {
@@ -138,7 +138,7 @@ fn add_enumerations(schemas: &mut Schemas) {
 }
 
 /// Moves every schema that has a title into `schemas`, and leaves a reference in its place.
-fn extract_named(node: &mut Value, schemas: &mut Schemas) {
+fn extract_named(node: &mut Value, schemas: &mut SchemasByName) {
     let Some(fields) = node.as_object_mut() else { return };
     for child in fields.values_mut() {
         extract_named(child, schemas);
@@ -159,7 +159,7 @@ fn extract_named(node: &mut Value, schemas: &mut Schemas) {
 }
 
 /// Adds the schemas that a file declares.
-fn add_declared_schemas(text: &str, schemas: &mut Schemas) {
+fn add_declared_schemas(text: &str, schemas: &mut SchemasByName) {
     let mut current = "";
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(field) = line.strip_prefix("  ") {

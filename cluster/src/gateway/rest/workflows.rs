@@ -8,7 +8,7 @@ use super::body::FullBody;
 use super::customers::customer_number;
 use super::parameters::RestQueryParameter;
 use super::reports::{ReportQuery, invalid_field, parse_id};
-use super::{coded_error, error, error_response, ok_json};
+use super::{coded_error, error_response, error_response_for_status, ok_json};
 use crate::gateway::{ExecuteError, Gateway};
 use axum::extract::RawPathParams;
 use axum::http::request::Parts;
@@ -19,7 +19,7 @@ use fen_access::audit::format_timestamp;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_console::services::{
     DocumentFormat, DocumentSubject, Download, DuplicatePolicy, FileAction, Language, ReportFormat,
-    ServiceError, Services,
+    ServiceError, UserWorkflows,
 };
 use fen_console::{Credential, Host};
 use fen_json::responses::Date;
@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 /// A request to a workflow.
 pub(super) struct WorkflowRequest<'a> {
-    pub(super) services: &'a Services,
+    pub(super) services: &'a UserWorkflows,
     /// The id in the path, if there is one.
     pub(super) id: &'a str,
     pub(super) query: &'a ReportQuery<'a>,
@@ -61,7 +61,7 @@ pub(super) fn workflow_get_route(
     parameters: &'static [RestQueryParameter],
     workflow: WorkflowHandler,
 ) -> MethodRouter<Gateway> {
-    route(MethodFilter::GET, parameters, workflow)
+    workflow_route(MethodFilter::GET, parameters, workflow)
 }
 
 /// Creates the POST handler of a workflow that accepts the given query parameters.
@@ -69,10 +69,10 @@ pub(super) fn workflow_post_route(
     parameters: &'static [RestQueryParameter],
     workflow: WorkflowHandler,
 ) -> MethodRouter<Gateway> {
-    route(MethodFilter::POST, parameters, workflow)
+    workflow_route(MethodFilter::POST, parameters, workflow)
 }
 
-fn route(
+fn workflow_route(
     method: MethodFilter,
     parameters: &'static [RestQueryParameter],
     workflow: WorkflowHandler,
@@ -80,30 +80,36 @@ fn route(
     on(method, async move |path: RawPathParams, parts: Parts, FullBody(body): FullBody| {
         let id = path.iter().next().map_or("", |(_, id)| id).to_owned();
         let query = parts.uri.query().map(str::to_owned);
-        let services = match services_for(&parts) {
+        let services = match services_for_caller(&parts) {
             Ok(services) => services,
-            Err(reason) => return error(StatusCode::FORBIDDEN, "", &reason),
+            Err(reason) => return error_response_for_status(StatusCode::FORBIDDEN, "", &reason),
         };
-        let task = tokio::task::spawn_blocking(move || match ReportQuery::of(query.as_deref(), parameters) {
-            Ok(query) => {
-                workflow(&WorkflowRequest { services: &services, id: &id, query: &query, body: &body })
-                    .unwrap_or_else(|failure| failure_response(&failure))
+        let task = tokio::task::spawn_blocking(move || {
+            match ReportQuery::from_query_string(query.as_deref(), parameters) {
+                Ok(query) => {
+                    workflow(&WorkflowRequest { services: &services, id: &id, query: &query, body: &body })
+                        .unwrap_or_else(|failure| failure_response(&failure))
+                }
+                Err(invalid) => error_response(&invalid),
             }
-            Err(invalid) => error_response(&invalid),
         });
         task.await.unwrap_or_else(|_| {
-            error(StatusCode::SERVICE_UNAVAILABLE, "", "the request was interrupted: retry it")
+            error_response_for_status(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "",
+                "the request was interrupted: retry it",
+            )
         })
     })
 }
 
 /// Returns the services as the caller, who presented a token or a certificate.
-fn services_for(parts: &Parts) -> Result<Services, String> {
+fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, String> {
     let host = parts.extensions.get::<Arc<dyn Host>>().ok_or("this connection does not serve workflows")?;
     let authorization = parts.headers.get(header::AUTHORIZATION).filter(|_| host.accepts_tokens());
     let token = authorization.and_then(|value| value.to_str().ok()?.split_once(' '));
     let credential = token.map_or(Credential::Connection, |(_, token)| Credential::Token(token.trim()));
-    Ok(Services::new(host.authenticate(&parts.extensions, credential)?, host.files_directory()))
+    Ok(UserWorkflows::new(host.authenticate(&parts.extensions, credential)?, host.files_directory()))
 }
 
 fn failure_response(failure: &WorkflowFailure) -> Response {
@@ -128,7 +134,7 @@ fn parse_choice_parameter<T: Copy>(
     name: &str,
     values: &[(&str, T)],
 ) -> Result<T, ExecuteError> {
-    let given = query.text(name);
+    let given = query.parameter_text(name);
     let found = values.iter().find(|(text, _)| given.is_none_or(|given| given == *text));
     found.map(|(_, value)| *value).ok_or_else(|| {
         let known: Vec<&str> = values.iter().map(|(text, _)| *text).collect();
@@ -160,13 +166,13 @@ fn download_document(request: &WorkflowRequest<'_>, subject: DocumentSubject) ->
         "language",
         &Language::ALL.map(|language| (language.tag(), language)),
     )?;
-    Ok(download_response(request.services.document(subject, format, language)?))
+    Ok(download_response(request.services.render_document(subject, format, language)?))
 }
 
 pub(super) fn download_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let day = |name: &str| request.query.day(name).map(|day| day.map(|day| Date::from(day).0));
+    let day = |name: &str| request.query.parse_date(name).map(|day| day.map(|day| Date::from(day).0));
     // Rejects a range that ends before it starts.
-    request.query.period()?;
+    request.query.parse_period()?;
     download_document(request, DocumentSubject::Statement(parse_id(request.id)?, (day("from")?, day("to")?)))
 }
 
@@ -184,7 +190,7 @@ pub(super) fn download_receipt(request: &WorkflowRequest<'_>) -> WorkflowResult 
 
 fn file_json(entry: &BatchEntry) -> Value {
     let (file, progress) = (&entry.file, &entry.progress);
-    let next_on = Date::of(entry.next_on).filter(|_| entry.state == BatchState::Waits);
+    let next_on = Date::from_business_date(entry.next_on).filter(|_| entry.state == BatchState::Waits);
     json!({
         "id": file.key.to_string(), "message_id": file.message_id, "format": file.format,
         "state": entry.state.name(), "ledger": file.ledger.get(), "items": file.items,
@@ -196,12 +202,12 @@ fn file_json(entry: &BatchEntry) -> Value {
 }
 
 pub(super) fn list_files(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let files: Vec<Value> = request.services.files()?.iter().map(file_json).collect();
+    let files: Vec<Value> = request.services.list_payment_files()?.iter().map(file_json).collect();
     Ok(ok_json(json!({ "files": files }).to_string()))
 }
 
 pub(super) fn lookup_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(file_json(&request.services.file(parse_id(request.id)?)?).to_string()))
+    Ok(ok_json(file_json(&request.services.find_payment_file(parse_id(request.id)?)?).to_string()))
 }
 
 pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
@@ -211,8 +217,10 @@ pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
         ("pay_only_new", DuplicatePolicy::PayOnlyNew),
     ];
     let duplicates = parse_choice_parameter(request.query, "duplicates", &policies)?;
-    let (rules, message_id) =
-        (request.query.text("rules").unwrap_or_default(), request.query.text("message_id"));
+    let (rules, message_id) = (
+        request.query.parameter_text("rules").unwrap_or_default(),
+        request.query.parameter_text("message_id"),
+    );
     let entry = request.services.submit_file(request.body, rules, message_id, duplicates)?;
     Ok(ok_json(file_json(&entry).to_string()))
 }

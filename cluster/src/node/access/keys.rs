@@ -43,7 +43,7 @@ pub(super) struct WatchedIssuer {
 
 impl WatchedIssuer {
     /// Triggers a refresh and waits for it. Called when a token uses an unknown key.
-    pub(super) async fn refresh(&self) {
+    pub(super) async fn refresh_keys(&self) {
         let mut refresh_count = self.refresh_count.clone();
         refresh_count.mark_unchanged();
         self.refresh_trigger.notify_one();
@@ -53,7 +53,7 @@ impl WatchedIssuer {
 }
 
 /// Creates the configured issuer.
-pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
+pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
     let issuer = Arc::new(TokenValidator::awaiting_keys(config.token_requirements()));
     if issuer_keys_url(&config.keys).is_none() {
         // Report an invalid file immediately.
@@ -121,7 +121,7 @@ async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<Stri
     let name = host.trim_matches(['[', ']']);
     let stream = TcpStream::connect((name, port)).await.map_err(|error| error.to_string())?;
     if !is_tls {
-        return get(address, stream).await;
+        return send_http_get(address, stream).await;
     }
     let ca_file = ca_file.ok_or(
         "https requires keys_authority: the PEM file of the CA that signed the issuer's certificate",
@@ -140,10 +140,10 @@ async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<Stri
         .with_no_client_auth();
     let name = ServerName::try_from(name.to_owned()).map_err(|error| error.to_string())?;
     let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
-    get(address, stream.map_err(|error| error.to_string())?).await
+    send_http_get(address, stream.map_err(|error| error.to_string())?).await
 }
 
-async fn get(
+async fn send_http_get(
     address: &Uri,
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
 ) -> Result<String, String> {

@@ -81,7 +81,7 @@ pub async fn take_and_verify_backup(
     on_progress: &ProgressCallback<'_>,
 ) -> Result<BackupOutcome, BackupError> {
     let backup_directory: BackupDirectory = backup_directory.into();
-    backup_directory.storage.prepare(backup_directory.keys.is_some())?;
+    backup_directory.storage.prepare_for_writing(backup_directory.keys.is_some())?;
     backup_directory.reject_mixed_encryption()?;
     let mut snapshots = 0;
     let (manifest, outcome) = loop {
@@ -91,7 +91,7 @@ pub async fn take_and_verify_backup(
             client,
             backup_directory: &backup_directory,
             snapshot: started.picture,
-            scope: if verify_all { VerificationScope::All } else { VerificationScope::today() },
+            scope: if verify_all { VerificationScope::All } else { VerificationScope::for_today() },
             on_progress,
             progress: Mutex::default(),
         };
@@ -160,7 +160,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     }
 
     /// Reads an object that is transferred in chunks.
-    async fn read_all(
+    async fn read_all_chunks(
         &self,
         part: &wire::BackupPart,
         selector: impl Fn(u64) -> What,
@@ -176,7 +176,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     }
 
     async fn fetch_shard(&self, part: &wire::BackupPart) -> Result<ManifestShardEntry, BackupError> {
-        let listed = self.read_all(part, What::ContentsFrom).await?;
+        let listed = self.read_all_chunks(part, What::ContentsFrom).await?;
         let contents = SnapshotContents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
         let segments: u64 = contents.segments.iter().map(|segment| segment.size).sum();
         self.update_progress(|progress| {
@@ -196,22 +196,22 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     /// size are checked.
     fn has_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
         let is_valid: &dyn Fn(&[u8]) -> bool = &is_valid;
-        self.backup_directory.has_file(path, size, self.scope.includes(path).then_some(is_valid))
+        self.backup_directory.has_file(path, size, self.scope.includes_file(path).then_some(is_valid))
     }
 
     async fn fetch_segment(&self, part: &wire::BackupPart, segment: &SegmentPart) -> Result<(), BackupError> {
         let SegmentPart { number, hash, size } = *segment;
         let path = self.backup_directory.segment_path(&file_name(number, &hash));
-        let is_present = self.has_file(&path, size, |bytes| SegmentHash::of(bytes) == hash);
+        let is_present = self.has_file(&path, size, |bytes| SegmentHash::compute(bytes) == hash);
         if !is_present {
             let selector = |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
-            let bytes = self.read_all(part, selector).await?;
-            if SegmentHash::of(&bytes) != hash {
-                return Err(corrupt(part, &format!("segment {number}")));
+            let bytes = self.read_all_chunks(part, selector).await?;
+            if SegmentHash::compute(&bytes) != hash {
+                return Err(corrupt_part_error(part, &format!("segment {number}")));
             }
             self.backup_directory.write(&path, &bytes)?;
         }
-        self.update_progress(|progress| progress.add(size, !is_present));
+        self.update_progress(|progress| progress.add_bytes(size, !is_present));
         Ok(())
     }
 
@@ -224,7 +224,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             if seen.insert(page.hash) && !self.has_file(&path, PAGE_BYTES as u64, is_valid) {
                 missing.push(*page);
             } else {
-                self.update_progress(|progress| progress.add(PAGE_BYTES as u64, false));
+                self.update_progress(|progress| progress.add_bytes(PAGE_BYTES as u64, false));
             }
         }
         for batch in missing.chunks(PAGES_PER_CHUNK) {
@@ -235,18 +235,21 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             }
             for (page, bytes) in batch.iter().zip(chunk.content.chunks_exact(PAGE_BYTES)) {
                 if Sha256::digest(bytes)[..page.hash.len()] != page.hash {
-                    return Err(corrupt(part, &format!("page {} of table {}", page.id.page, page.id.table)));
+                    return Err(corrupt_part_error(
+                        part,
+                        &format!("page {} of table {}", page.id.page, page.id.table),
+                    ));
                 }
                 self.backup_directory.write(&self.backup_directory.page_path(page.hash), bytes)?;
             }
-            self.update_progress(|progress| progress.add(chunk.content.len() as u64, true));
+            self.update_progress(|progress| progress.add_bytes(chunk.content.len() as u64, true));
         }
         Ok(())
     }
 }
 
 impl BackupProgress {
-    fn add(&mut self, bytes: u64, is_fetched: bool) {
+    fn add_bytes(&mut self, bytes: u64, is_fetched: bool) {
         self.bytes_done += bytes;
         self.bytes_fetched += if is_fetched { bytes } else { 0 };
     }
@@ -256,7 +259,7 @@ fn malformed_chunk() -> BackupError {
     BackupError::Client(ClientError::Garbled("a backup chunk"))
 }
 
-fn corrupt(part: &wire::BackupPart, description: &str) -> BackupError {
+fn corrupt_part_error(part: &wire::BackupPart, description: &str) -> BackupError {
     BackupError::Rejected(format!(
         "shard {} on node {}: {description} is corrupt; the node will repair it from other replicas, \
          so retry the backup later",

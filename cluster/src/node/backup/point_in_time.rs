@@ -10,7 +10,7 @@
 //! comes from a release without log times, or if a shard was added after the backup and before
 //! behaviour version 6.
 
-use super::splits::splits_in;
+use super::splits::read_logged_splits;
 use super::{BackupDirectory, BackupError, Manifest, file_error};
 use crate::directory::{DirectoryBackup, SHARD_COPY_LOG_INDEX, SplitCopy};
 use crate::log_time::{self, LogPrefixScanner};
@@ -20,10 +20,10 @@ use crate::shard::skipped::{FailedCommand, ShardFailures};
 use crate::shard::snapshot::SnapshotContents;
 use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_meta};
 use bytes::Bytes;
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::{
-    Checkpoint, CommittedEntry, EntryBatch, Executor, GroupId, LatencyModel, LogPosition, Recipient,
-    SnapshotMark, StateMachine,
+    CheckpointProgress, CommittedEntry, EntryBatch, Executor, GroupId, LatencyModel, LogPosition,
+    ResponseRecipient, SnapshotMark, StateMachine,
 };
 use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
@@ -65,7 +65,7 @@ impl RestorePoint {
     }
 }
 
-fn reject(reason: impl Into<String>) -> BackupError {
+fn rejection_error(reason: impl Into<String>) -> BackupError {
     BackupError::Rejected(reason.into())
 }
 
@@ -74,7 +74,7 @@ impl From<ArchiveError> for BackupError {
         match error {
             ArchiveError::Io { file: path, source } => Self::File { path, source },
             error @ (ArchiveError::Corrupt { .. } | ArchiveError::NewerFormat { .. }) => {
-                reject(error.to_string())
+                rejection_error(error.to_string())
             }
         }
     }
@@ -99,7 +99,7 @@ pub(super) fn log_starts_after_backup(
     manifest: &Manifest,
 ) -> Result<Option<LogStarts>, BackupError> {
     let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
-    let stored = stored.map_err(|error| reject(error.to_string()))?;
+    let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
     let directory = stored.directory();
     let has_log_times = directory.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN
         && directory.shards.iter().all(|shard| shard.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN);
@@ -111,7 +111,8 @@ pub(super) fn log_starts_after_backup(
     for part in &manifest.shards {
         let contents = SnapshotContents::decode(Bytes::from(backup_dir.read_contents(&part.contents)?));
         let contents = contents.ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
-        let position = read_meta(&contents.header).map_err(|error| reject(error.to_string()))?.position;
+        let position =
+            read_meta(&contents.header).map_err(|error| rejection_error(error.to_string()))?.position;
         let latest = match contents.pages.iter().find(|page| page.id == TIME_PAGE) {
             Some(page) => {
                 let path = backup_dir.page_path(page.hash);
@@ -138,9 +139,9 @@ pub(super) fn backup_before(
     backup_dir: &BackupDirectory,
     target: &RestorePoint,
 ) -> Result<String, BackupError> {
-    let (mut any_has_log_times, names) = (false, backup_dir.backups()?);
+    let (mut any_has_log_times, names) = (false, backup_dir.list_backups()?);
     if names.is_empty() {
-        return Err(reject(format!("{}: no completed backup found", backup_dir.path.display())));
+        return Err(rejection_error(format!("{}: no completed backup found", backup_dir.path.display())));
     }
     for name in names.into_iter().rev() {
         let Some(starts) = log_starts_after_backup(backup_dir, &backup_dir.read_manifest(&name)?)? else {
@@ -152,7 +153,7 @@ pub(super) fn backup_before(
         }
     }
     let (backup_dir, time) = (backup_dir.path.display(), RestorePoint::format_time(target.nanoseconds));
-    Err(reject(if any_has_log_times {
+    Err(rejection_error(if any_has_log_times {
         format!(
             "{backup_dir}: no backup was taken before {time}; choose a later time, or specify a \
              directory with earlier backups"
@@ -199,8 +200,8 @@ impl ArchivedLog {
         let anchor = catalogue.ranges().iter().rfind(|file| file.last == start.index).copied();
         let next = files.last().map_or(start.index, |file| file.last) + 1;
         let latest = files.iter().map(|file| file.time).fold(start.latest, u64::max);
-        let reached =
-            ArchivePosition::read(disk, owner)?.filter(|reached| reached.applies_at(next, !files.is_empty()));
+        let reached = ArchivePosition::read(disk, owner)?
+            .filter(|reached| reached.is_valid_for_reader(next, !files.is_empty()));
         Ok(Self { until: reached.map_or(latest, |reached| latest.max(reached.time)), anchor, files })
     }
 }
@@ -213,9 +214,9 @@ pub(super) fn verify_file(
     file: &LogRange,
 ) -> Result<(), BackupError> {
     chain.extend(&log_archive::read(disk, owner, file)?).map_err(|error| {
-        reject(format!(
+        rejection_error(format!(
             "{}: {error}; restore an earlier point in time, or use a backup and an archive of the same history",
-            log_archive::path_of(owner, file).display()
+            log_archive::range_file_path(owner, file).display()
         ))
     })
 }
@@ -238,7 +239,7 @@ impl ArchivedLogs {
         lost: Option<u32>,
     ) -> Result<Self, BackupError> {
         let mut starts = log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
-            reject(
+            rejection_error(
                 "this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
                  cluster upgrade`",
             )
@@ -246,23 +247,23 @@ impl ArchivedLogs {
         let until = target.nanoseconds;
         if let Some(start) = starts.values().find(|start| start.latest > until) {
             let time = RestorePoint::format_time(start.latest);
-            return Err(reject(format!(
+            return Err(rejection_error(format!(
                 "the backup is from {time}, which is after the target time: specify an earlier backup"
             )));
         }
-        let cluster =
-            u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
+        let cluster = u128::from_str_radix(&manifest.cluster, 16)
+            .map_err(|error| rejection_error(error.to_string()))?;
         let disk = archive_disk(&target.archive)?;
         let mut logs = Self { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
         logs.add_new_shards(&mut starts, until)?;
         let mut contiguous = BTreeMap::new();
         for (group, start) in &starts {
-            contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.owner(*group), *start)?);
+            contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.log_owner(*group), *start)?);
         }
         let needed = contiguous.iter().filter(|(group, _)| Some(**group) != lost);
         let first_to_end = needed.map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
         if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
-            return Err(reject(format!(
+            return Err(rejection_error(format!(
                 "{}: the log of {} ends at {}, so no later point in time can be restored",
                 target.archive.display(),
                 if *group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
@@ -272,9 +273,10 @@ impl ArchivedLogs {
         let mut parts = BTreeMap::new();
         for (group, log) in contiguous {
             let part = logs.group_log_range(group, starts[&group], log.files, until)?;
-            let mut chain = VerifiedLogChain::after(GroupId(group), part.start.index, part.start.latest);
+            let mut chain =
+                VerifiedLogChain::starting_after(GroupId(group), part.start.index, part.start.latest);
             for file in log.anchor.iter().chain(&part.files) {
-                verify_file(&*logs.disk, logs.owner(group), &mut chain, file)?;
+                verify_file(&*logs.disk, logs.log_owner(group), &mut chain, file)?;
             }
             parts.insert(group, part);
         }
@@ -284,11 +286,11 @@ impl ArchivedLogs {
     /// Adds the shards that splits created between the backup and the target time.
     fn add_new_shards(&mut self, starts: &mut LogStarts, until: u64) -> Result<(), BackupError> {
         let Some(start) = starts.get(&0).copied() else { return Ok(()) };
-        for file in ArchivedLog::find(&*self.disk, self.owner(0), start)?.files {
-            for split in splits_in(&*self.disk, self.cluster, &file)? {
+        for file in ArchivedLog::find(&*self.disk, self.log_owner(0), start)?.files {
+            for split in read_logged_splits(&*self.disk, self.cluster, &file)? {
                 let is_included = split.index > start.index && split.time <= until;
                 if let Some(copy) =
-                    split.copy().filter(|copy| is_included && !starts.contains_key(&copy.group))
+                    split.reproducible_copy().filter(|copy| is_included && !starts.contains_key(&copy.group))
                 {
                     starts.insert(copy.group, LogStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
                     self.copies.push(copy);
@@ -303,7 +305,7 @@ impl ArchivedLogs {
 
     /// Returns the logs that lead to a shard's state, each with its last entry to apply. The first is that of a shard
     /// in the backup, and the last is the shard's own.
-    pub(super) fn lineage(&self, group: u32) -> Vec<(u32, u64)> {
+    pub(super) fn shard_log_lineage(&self, group: u32) -> Vec<(u32, u64)> {
         let mut lineage = vec![(group, u64::MAX)];
         for copy in self.copies.iter().rev() {
             if copy.group == lineage[0].0 {
@@ -316,12 +318,12 @@ impl ArchivedLogs {
     /// Returns the log time up to which a group's archived log is complete. Its last entry may be much older.
     pub(super) fn complete_until(&self, group: u32) -> Result<u64, BackupError> {
         let Some(part) = self.parts.get(&group) else { return Ok(0) };
-        Ok(ArchivedLog::find(&*self.disk, self.owner(group), part.start)?.until.saturating_sub(1))
+        Ok(ArchivedLog::find(&*self.disk, self.log_owner(group), part.start)?.until.saturating_sub(1))
     }
 
     /// Returns the highest index that the archive knows of a group's log, even beyond a gap.
     pub(super) fn archive_end(&self, group: u32) -> Result<u64, BackupError> {
-        let (disk, owner) = (&*self.disk, self.owner(group));
+        let (disk, owner) = (&*self.disk, self.log_owner(group));
         let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next);
         let known = reached.max(self.parts.get(&group).map_or(0, |part| part.through));
         Ok(LogArchiveCatalogue::open(disk, owner)?
@@ -331,7 +333,7 @@ impl ArchivedLogs {
             .fold(known, u64::max))
     }
 
-    fn owner(&self, group: u32) -> LogOwner {
+    fn log_owner(&self, group: u32) -> LogOwner {
         LogOwner { cluster: self.cluster, group }
     }
 
@@ -346,7 +348,7 @@ impl ArchivedLogs {
         let mut before = cut;
         let is_fully_included = |file: &&LogRange| {
             before = cut;
-            cut.includes(file.time)
+            cut.admit_next_entry(file.time)
         };
         let included_files = files.iter().take_while(is_fully_included).count();
         let mut through = files[..included_files].last().map_or(start.index, |file| file.last);
@@ -355,7 +357,7 @@ impl ArchivedLogs {
             for entry in self.read(group, file)?.iter().filter(|entry| entry.position.index > start.index) {
                 let time =
                     entry.entry_batch().map_or(0, |entry_batch| log_time_of(GroupId(group), &entry_batch));
-                if !before.includes(time) {
+                if !before.admit_next_entry(time) {
                     break;
                 }
                 through = entry.position.index;
@@ -366,7 +368,7 @@ impl ArchivedLogs {
     }
 
     fn read(&self, group: u32, file: &LogRange) -> Result<Vec<CommittedEntry>, BackupError> {
-        Ok(log_archive::read(&*self.disk, self.owner(group), file)?.entries)
+        Ok(log_archive::read(&*self.disk, self.log_owner(group), file)?.entries)
     }
 
     /// Returns the entry batches for a group's state machine, one list per file.
@@ -384,7 +386,7 @@ impl ArchivedLogs {
                         continue;
                     }
                     if log_time_of(GroupId(group), &entry_batch) == 0 {
-                        return Err(reject(
+                        return Err(rejection_error(
                             "part of the logs was written by an earlier release, so a backup can be \
                              restored but not rolled forward",
                         ));
@@ -404,10 +406,10 @@ impl ArchivedLogs {
     ) -> Result<DirectoryBackup, BackupError> {
         let mut log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
         let mut cut = LogPrefixScanner::new(until, 0);
-        log.retain(|(_, batch)| cut.includes(log_time_of(GroupId::DIRECTORY, batch)));
+        log.retain(|(_, batch)| cut.admit_next_entry(log_time_of(GroupId::DIRECTORY, batch)));
         stored
-            .replay(&log)
-            .map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))
+            .replay_log(&log)
+            .map_err(|error| rejection_error(format!("cannot replay the cluster directory's log: {error}")))
     }
 
     /// Returns the cluster directory for a new cluster at the target time.
@@ -422,10 +424,10 @@ impl ArchivedLogs {
                 .is_some_and(|part| (part.start.index..=part.through).contains(&copy.at))
         };
         if !stored.abort_unrecorded_split()
-            || !stored.directory().groups().all(|shard| self.parts.contains_key(&shard.group))
+            || !stored.directory().all_shard_entries().all(|shard| self.parts.contains_key(&shard.group))
             || !self.copies.iter().all(has_parent_log)
         {
-            return Err(reject(
+            return Err(rejection_error(
                 "a shard was added between the backup and the target time, before `fen cluster upgrade`: restore to a \
                  time before it was added, or use a backup taken afterwards",
             ));
@@ -435,24 +437,24 @@ impl ArchivedLogs {
 
     /// Returns the number of log bytes to replay for a group.
     pub(super) fn replay_size_bytes(&self, group: u32) -> u64 {
-        let parts = self.lineage(group).into_iter().filter_map(|(group, _)| self.parts.get(&group));
+        let parts = self.shard_log_lineage(group).into_iter().filter_map(|(group, _)| self.parts.get(&group));
         parts.flat_map(|part| &part.files).map(|file| file.bytes).sum()
     }
 
-    fn apply_to(
+    fn replay_shard_log(
         &self,
         machine: &mut ShardMachine,
         (group, through): (u32, u64),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
         let replay_error =
-            |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
+            |error: io::Error| rejection_error(format!("shard {group}: cannot replay its log: {error}"));
         let sizes = self.parts.get(&group).into_iter().flat_map(|part| &part.files).map(|file| file.bytes);
         for (entry_batches, bytes) in self.entry_batches(group).zip(sizes) {
             for (position, entry_batch) in
                 entry_batches?.into_iter().filter(|(position, _)| position.index <= through)
             {
-                machine.apply(position, &entry_batch, Recipient::Discard).map_err(replay_error)?;
+                machine.apply(position, &entry_batch, ResponseRecipient::Discard).map_err(replay_error)?;
             }
             on_progress(bytes);
         }
@@ -469,7 +471,7 @@ impl ArchivedLogs {
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
         replay_and_checkpoint(group, shard_dir, checkpoint, &mut |machine| {
-            self.apply_to(machine, (group, through), on_progress)
+            self.replay_shard_log(machine, (group, through), on_progress)
         })
     }
 }
@@ -481,13 +483,14 @@ pub fn is_archived_without(
     lost: u32,
 ) -> Result<bool, BackupError> {
     let manifest = backup_dir.read_manifest(&backup_before(backup_dir, target)?)?;
-    let cluster = u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
+    let cluster =
+        u128::from_str_radix(&manifest.cluster, 16).map_err(|error| rejection_error(error.to_string()))?;
     let mut starts = log_starts_after_backup(backup_dir, &manifest)?.unwrap_or_default();
     let disk = archive_disk(&target.archive)?;
     let mut logs = ArchivedLogs { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
     logs.add_new_shards(&mut starts, target.nanoseconds)?;
     for (group, start) in starts.into_iter().filter(|(group, _)| *group != lost) {
-        if ArchivedLog::find(&*logs.disk, logs.owner(group), start)?.until <= target.nanoseconds {
+        if ArchivedLog::find(&*logs.disk, logs.log_owner(group), start)?.until <= target.nanoseconds {
             return Ok(false);
         }
     }
@@ -497,7 +500,13 @@ pub fn is_archived_without(
 /// Opens a shard's ledger without threads, so that nothing holds its directory open once it is dropped.
 pub(super) fn open_machine(group: u32, shard_dir: &ShardDir) -> io::Result<ShardMachine> {
     let executor = Executor::Tasks(Arc::new(NoDelay));
-    ShardMachine::open(group, Release::CURRENT.behaviour, executor, shard_dir.clone(), &DiskSpace::default())
+    ShardMachine::open(
+        group,
+        ReleaseVersions::CURRENT.behaviour,
+        executor,
+        shard_dir.clone(),
+        &DiskSpace::default(),
+    )
 }
 
 /// Replays commands on the ledger in a directory by calling `apply`, skipping the listed ones, and writes a checkpoint
@@ -508,7 +517,8 @@ pub(super) fn replay_and_checkpoint(
     (mark, mut skipped): (SnapshotMark, Vec<FailedCommand>),
     apply: &mut dyn FnMut(&mut ShardMachine) -> Result<(), BackupError>,
 ) -> Result<(), BackupError> {
-    let replay_error = |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
+    let replay_error =
+        |error: io::Error| rejection_error(format!("shard {group}: cannot replay its log: {error}"));
     let failures = ShardFailures::default();
     let mut machine = loop {
         failures.set_skip_list(skipped.clone());
@@ -526,7 +536,7 @@ pub(super) fn replay_and_checkpoint(
     };
     machine.stop_following();
     let mut written = machine.checkpoint(mark).map_err(replay_error)?;
-    while !matches!(written, Checkpoint::Complete(_)) {
+    while !matches!(written, CheckpointProgress::Complete(_)) {
         written = machine.step_checkpoint().map_err(replay_error)?;
     }
     Ok(())

@@ -9,7 +9,10 @@
 //! is verified against its hash.
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
-use super::{BackupDirectory, BackupError, BackupProgress, Manifest, ProgressCallback, file_error, peers};
+use super::{
+    BackupDirectory, BackupError, BackupProgress, Manifest, ProgressCallback, file_error,
+    raft_members_from_configs,
+};
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
 use crate::node::customers::key_archive::ArchiveSource;
@@ -60,7 +63,7 @@ pub fn restore(
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
 ) -> Result<RestoreOutcome, BackupError> {
-    restore_all(&backup_dir.into(), (backup, None, None), configs, only, on_progress)
+    restore_all_nodes(&backup_dir.into(), (backup, None, None), configs, only, on_progress)
 }
 
 /// Restores a standby site with the given name, which continues from the backup by following the same
@@ -72,7 +75,7 @@ pub fn restore_standby(
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
 ) -> Result<RestoreOutcome, BackupError> {
-    restore_all(&backup_dir.into(), (backup, None, Some((site, archive))), configs, only, on_progress)
+    restore_all_nodes(&backup_dir.into(), (backup, None, Some((site, archive))), configs, only, on_progress)
 }
 
 /// Restores to a point in time after the backup by replaying the archived logs. Without a name, uses the
@@ -84,7 +87,7 @@ pub fn restore_until(
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
 ) -> Result<RestoreOutcome, BackupError> {
-    restore_all(&backup_dir.into(), (backup, Some(target), None), configs, only, on_progress)
+    restore_all_nodes(&backup_dir.into(), (backup, Some(target), None), configs, only, on_progress)
 }
 
 /// Builds the initial standby state of a cluster from its site name and the archive that it follows.
@@ -104,7 +107,7 @@ fn initial_standby_state(
     Ok(Standby::from_backup((site, &manifest.cluster), archive.to_owned(), (positions, reached)))
 }
 
-fn restore_all(
+fn restore_all_nodes(
     backup_dir: &BackupDirectory,
     (backup, target, standby_source): (Option<&str>, Option<&RestorePoint>, Option<(&str, &Path)>),
     configs: &[Config],
@@ -114,7 +117,7 @@ fn restore_all(
     let backup = match (backup, target) {
         (Some(name), _) => name.to_owned(),
         (None, Some(target)) => point_in_time::backup_before(backup_dir, target)?,
-        (None, None) => backup_dir.backups()?.pop().ok_or_else(|| {
+        (None, None) => backup_dir.list_backups()?.pop().ok_or_else(|| {
             BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
         })?,
     };
@@ -137,19 +140,22 @@ fn restore_all(
     if selected.is_empty() {
         return Err(BackupError::Rejected("no configuration matches the specified node".to_owned()));
     }
-    let skipped = |group| (group, stored.directory().skipped_in(group));
-    let skipped_commands = stored.directory().groups().map(|shard| skipped(shard.group)).collect();
-    let directory = stored.bootstrap(nodes).map_err(BackupError::Rejected)?;
+    let skipped = |group| (group, stored.directory().skipped_commands_of_shard(group));
+    let skipped_commands = stored.directory().all_shard_entries().map(|shard| skipped(shard.group)).collect();
+    let directory = stored.bootstrap_on_nodes(nodes).map_err(BackupError::Rejected)?;
     let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
     let (logs, progress) = (logs.as_ref(), BackupProgress::default());
     let mut job =
         RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
     let mut contents = Vec::new();
-    for shard in directory.directory().groups() {
+    for shard in directory.directory().all_shard_entries() {
         let (group, holders) = (shard.group, &shard.holders);
-        let decoded =
-            ancestor_contents(backup_dir, &manifest, logs.map_or(group, |logs| logs.lineage(group)[0].0))?;
+        let decoded = ancestor_contents(
+            backup_dir,
+            &manifest,
+            logs.map_or(group, |logs| logs.shard_log_lineage(group)[0].0),
+        )?;
         let copies = selected.iter().filter(|config| holders.contains(&config.node)).count() as u64;
         let segments: u64 = decoded.segments.iter().map(|segment| segment.size).sum();
         let log = logs.map_or(0, |logs| logs.replay_size_bytes(group));
@@ -160,7 +166,8 @@ fn restore_all(
         job.restore_node(config, &directory, &contents)?;
         if let Some(target) = target {
             // The node may run in another working directory.
-            let archive = fen_objects::absolute(&target.archive).map_err(file_error(&target.archive))?;
+            let archive =
+                fen_objects::absolute_location(&target.archive).map_err(file_error(&target.archive))?;
             let source = ArchiveSource { archive, cluster: manifest.cluster.clone() };
             source.write_to_node(&config.data).map_err(file_error(&config.data))?;
         }
@@ -263,12 +270,12 @@ impl RestoreJob<'_> {
             marked.map_err(file_error(data))?;
         }
         for (group, contents) in shards {
-            let shard_entry = directory.directory().shard(GroupId(*group));
+            let shard_entry = directory.directory().shard_entry(GroupId(*group));
             let Some(held_shard) = shard_entry.filter(|held_shard| held_shard.holders.contains(&config.node))
             else {
                 continue;
             };
-            let members = self.members(&held_shard.holders);
+            let members = self.raft_members(&held_shard.holders);
             let base = shard_dir(*group);
             self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| {
                 match error {
@@ -284,12 +291,14 @@ impl RestoreJob<'_> {
             })?;
         }
         let all: Vec<u64> = self.configs.iter().map(|config| config.node).collect();
-        directory.write(disk.clone(), &self.members(&all)).map_err(file_error(data))?;
+        directory.write(disk.clone(), &self.raft_members(&all)).map_err(file_error(data))?;
         disk.remove(marker_path).and_then(|()| disk.sync_dir(Path::new(""))).map_err(file_error(data))
     }
 
-    fn members(&self, nodes: &[u64]) -> fen_raft::Members {
-        peers(&self.configs.iter().filter(|config| nodes.contains(&config.node)).collect::<Vec<_>>())
+    fn raft_members(&self, nodes: &[u64]) -> fen_raft::Members {
+        raft_members_from_configs(
+            &self.configs.iter().filter(|config| nodes.contains(&config.node)).collect::<Vec<_>>(),
+        )
     }
 
     /// Writes one shard's ledger into its own directory and activates it.
@@ -309,7 +318,7 @@ impl RestoreJob<'_> {
         let backup_dir = self.backup_dir;
         unpack_backup(backup_dir, contents, (&next, base), start, &mut |bytes| self.report_progress(bytes))?;
         if let Some(logs) = self.logs {
-            for log in logs.lineage(group) {
+            for log in logs.shard_log_lineage(group) {
                 let skipped = self.skipped_commands.get(&log.0).cloned().unwrap_or_default();
                 logs.apply(log, &next, (bootstrap_mark.clone(), skipped), &mut |bytes| {
                     self.report_progress(bytes);
@@ -335,7 +344,7 @@ pub(super) fn unpack_backup(
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<(), BackupError> {
     let io_error = |error: io::Error| file_error(name)(error);
-    let journal = target.journal().map_err(io_error)?;
+    let journal = target.open_journal().map_err(io_error)?;
     for segment in &contents.segments {
         let path = backup_dir.segment_path(&file_name(segment.number, &segment.hash));
         let bytes = backup_dir.read(&path)?;
@@ -357,7 +366,7 @@ pub(super) fn unpack_backup(
         if let Some((_, followed)) = start.filter(|_| page.id == TIME_PAGE) {
             set_last_followed_index(&mut bytes, followed);
         }
-        draft.put(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
+        draft.put_page(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
         on_progress(PAGE_BYTES as u64);
     }
     let mut header = contents.header.to_vec();

@@ -4,7 +4,7 @@
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupDirectory, BackupError, ManifestShardEntry, hash_of};
+use super::{BackupDirectory, BackupError, ManifestShardEntry, sha256_hex};
 use crate::shard::snapshot::SnapshotContents;
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
@@ -24,14 +24,14 @@ pub(super) enum VerificationScope {
 impl VerificationScope {
     const FULL_CYCLE_DAYS: u64 = 7;
 
-    pub(super) fn today() -> Self {
+    pub(super) fn for_today() -> Self {
         let seconds = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
         Self::Daily(seconds / 86_400 % Self::FULL_CYCLE_DAYS)
     }
 
     /// Returns whether a file is verified in this run. Names are hashes, so they are spread evenly over the
     /// days.
-    pub(super) fn includes(self, path: &Path) -> bool {
+    pub(super) fn includes_file(self, path: &Path) -> bool {
         match self {
             Self::All => true,
             Self::Daily(day) => {
@@ -53,8 +53,9 @@ impl BackupDirectory {
             String::from_utf8(self.storage.read(&list).unwrap_or_default()).unwrap_or_default();
         let previously_corrupt: BTreeSet<&str> = previously_corrupt.lines().collect();
         let (referenced_files, mut corrupt_files) = self.referenced_files()?;
-        let is_due =
-            |path: &PathBuf| scope.includes(path) || previously_corrupt.contains(Self::name(path).as_str());
+        let is_due = |path: &PathBuf| {
+            scope.includes_file(path) || previously_corrupt.contains(Self::name(path).as_str())
+        };
         for path in referenced_files {
             if !self.storage.exists(&path)? || is_due(&path) && !self.matches_hash(&path) {
                 corrupt_files.push(path);
@@ -72,7 +73,7 @@ impl BackupDirectory {
     /// Returns the files that the backups need, and the manifests that are corrupt.
     fn referenced_files(&self) -> Result<(BTreeSet<PathBuf>, Vec<PathBuf>), BackupError> {
         let (mut referenced_files, mut corrupt_files) = (BTreeSet::new(), Vec::new());
-        for backup in self.backups()? {
+        for backup in self.list_backups()? {
             let manifest = match self.read_manifest(&backup) {
                 Ok(manifest) => manifest,
                 // A backup from a later release.
@@ -113,8 +114,8 @@ impl BackupDirectory {
             (_, Err(_)) => return false,
         };
         match segment::parse_file_name(&name) {
-            Some((_, hash)) => SegmentHash::of(&bytes) == hash,
-            None => hash_of(&bytes).starts_with(&name),
+            Some((_, hash)) => SegmentHash::compute(&bytes) == hash,
+            None => sha256_hex(&bytes).starts_with(&name),
         }
     }
 }

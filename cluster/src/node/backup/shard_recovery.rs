@@ -23,7 +23,7 @@ pub use reconcile::RecoveredTransfer;
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay_and_checkpoint};
 use super::restore::{ancestor_contents, unpack_backup};
-use super::{BackupDirectory, BackupError, Manifest, file_error, peers};
+use super::{BackupDirectory, BackupError, Manifest, file_error, raft_members_from_configs};
 use crate::config::Config;
 use crate::directory::{Directory, DirectoryBackup};
 use crate::entry_batch::{EntryBatchPacker, PackedCommand};
@@ -34,9 +34,10 @@ use crate::shard::snapshot::install;
 use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, restore_ledger, shard_dir};
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::{
-    CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, Recipient, SnapshotMark, StateMachine as _,
+    CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, ResponseRecipient, SnapshotMark,
+    StateMachine as _,
 };
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::disk::{Disk, RealDisk};
@@ -80,7 +81,7 @@ pub struct RecoveredShard {
     pub transfers: Vec<RecoveredTransfer>,
 }
 
-fn reject(reason: impl Into<String>) -> BackupError {
+fn rejection_error(reason: impl Into<String>) -> BackupError {
     BackupError::Rejected(reason.into())
 }
 
@@ -91,12 +92,12 @@ struct LocalLog {
 }
 
 impl LocalLog {
-    fn last(&self) -> LogPosition {
+    fn last_position(&self) -> LogPosition {
         self.entries.last().map(|entry| entry.position).or(self.purged).unwrap_or_default()
     }
 
     /// Returns the entries that follow a committed one. Those of a deposed leader do not.
-    fn after(&self, committed: LogPosition) -> impl Iterator<Item = (LogPosition, EntryBatch)> {
+    fn entries_after(&self, committed: LogPosition) -> impl Iterator<Item = (LogPosition, EntryBatch)> {
         let is_on_path =
             self.purged == Some(committed) || self.entries.iter().any(|entry| entry.position == committed);
         let later =
@@ -121,20 +122,27 @@ pub fn recover_shard(
     request: &ShardRecoveryRequest<'_>,
 ) -> Result<RecoveredShard, BackupError> {
     let (backup_dir, config): (BackupDirectory, _) = (backup_dir.into(), request.config);
-    let archive =
-        config.archive.as_ref().ok_or_else(|| reject("the node's configuration has no [archive]"))?;
+    let archive = config
+        .archive
+        .as_ref()
+        .ok_or_else(|| rejection_error("the node's configuration has no [archive]"))?;
     if !config.data.join("log").is_dir() {
-        return Err(reject(format!(
+        return Err(rejection_error(format!(
             "{}: the node has never run with this data directory",
             config.data.display()
         )));
     }
-    let disk = RealDisk::open(&config.data).map_err(|error| reject(error.to_string()))?;
+    let disk = RealDisk::open(&config.data).map_err(|error| rejection_error(error.to_string()))?;
     let target = RestorePoint { nanoseconds: request.until, archive: archive.directory.clone() };
     let backup = point_in_time::backup_before(&backup_dir, &target)?;
     let manifest = backup_dir.read_manifest(&backup)?;
-    if u128::from_str_radix(&manifest.cluster, 16).ok() != Some(config.cluster_id().map_err(reject)?.0) {
-        return Err(reject(format!("{backup} is a backup of another cluster, {}", manifest.cluster)));
+    if u128::from_str_radix(&manifest.cluster, 16).ok()
+        != Some(config.cluster_id().map_err(rejection_error)?.0)
+    {
+        return Err(rejection_error(format!(
+            "{backup} is a backup of another cluster, {}",
+            manifest.cluster
+        )));
     }
     let logs = ArchivedLogs::open_without(&backup_dir, &manifest, &target, Some(request.group))?;
     let disk = fen_objects::with_remote_history(Arc::new(disk));
@@ -146,7 +154,7 @@ pub fn recover_shard(
         directory: Directory::default(),
         disk,
     };
-    job.directory = job.directory_at(request.until)?;
+    job.directory = job.restore_directory_at(request.until)?;
     job.check_replicas()?;
     job.check_suspense_accounts()?;
     job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
@@ -167,24 +175,25 @@ impl ShardRecoveryJob<'_> {
         }
     }
 
-    fn directory_at(&self, time: u64) -> Result<Directory, BackupError> {
+    fn restore_directory_at(&self, time: u64) -> Result<Directory, BackupError> {
         let stored = DirectoryBackup::read(&self.backup_dir.read_contents(&self.manifest.directory)?);
-        let stored = stored.map_err(|error| reject(error.to_string()))?;
+        let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
         Ok(self.logs.directory_until(stored, time)?.directory().clone())
     }
 
     /// Checks that no other replica can lead the shard or contradict this one.
     fn check_replicas(&self) -> Result<(), BackupError> {
         let (group, node, directory) = (self.request.group, self.request.config.node, &self.directory);
-        let shard =
-            directory.shard(GroupId(group)).ok_or_else(|| reject(format!("there is no shard {group}")))?;
+        let shard = directory
+            .shard_entry(GroupId(group))
+            .ok_or_else(|| rejection_error(format!("there is no shard {group}")))?;
         if !directory.has_balancer() {
-            return Err(reject(
+            return Err(rejection_error(
                 "recovering one shard requires behaviour version 6: restore the whole cluster instead",
             ));
         }
         if !shard.wanted.contains(&node) {
-            return Err(reject(format!(
+            return Err(rejection_error(format!(
                 "shard {group} belongs on nodes {:?}: run the command on one of them",
                 shard.wanted
             )));
@@ -193,7 +202,7 @@ impl ShardRecoveryJob<'_> {
             **other == node || directory.leaving.contains(*other) || self.request.empty_nodes.contains(*other)
         };
         match shard.holders.iter().find(|other| !is_harmless(other)) {
-            Some(other) => Err(reject(format!(
+            Some(other) => Err(rejection_error(format!(
                 "node {other} may still have a replica of shard {group}: start it, or stop it permanently and run fen cluster \
                  replace-node --lost {other} --detach"
             ))),
@@ -205,12 +214,12 @@ impl ShardRecoveryJob<'_> {
     fn check_suspense_accounts(&self) -> Result<(), BackupError> {
         let group = self.request.group;
         let is_served = |account: AccountId| match home(account) {
-            Home::Slot(slot) => self.directory.shard_of(slot) == Some(GroupId(group)),
+            Home::Slot(slot) => self.directory.shard_of_slot(slot) == Some(GroupId(group)),
             Home::Everywhere => true,
             Home::Inherited => false,
         };
         match self.request.suspense.iter().find(|account| !is_served(**account)) {
-            Some(account) => Err(reject(format!(
+            Some(account) => Err(rejection_error(format!(
                 "the suspense account {account} is not on shard {group}: fen cluster locate shows an account's shard"
             ))),
             None => Ok(()),
@@ -219,13 +228,13 @@ impl ShardRecoveryJob<'_> {
 
     fn run(&self, backup: String) -> Result<RecoveredShard, BackupError> {
         let (group, local) = (self.request.group, self.read_local_log()?);
-        let (ledger, is_from_replica) = self.rebuild(&local)?;
+        let (ledger, is_from_replica) = self.rebuild_ledger(&local)?;
         let mut page = vec![0; PAGE_BYTES];
         let checkpoint = ledger.open_checkpoint_store().map_err(self.io_error())?.current();
         checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other).map_err(self.io_error())?;
         drop(checkpoint);
         let complete_until = log_time_in(&page).max(self.logs.complete_until(group)?);
-        let earlier = self.directory_at(complete_until)?;
+        let earlier = self.restore_directory_at(complete_until)?;
         let is_split = |directory: &Directory| {
             directory
                 .shard_split
@@ -234,21 +243,26 @@ impl ShardRecoveryJob<'_> {
         };
         let slots = |directory: &Directory| directory.slot_count(GroupId(group));
         if is_split(&earlier) || is_split(&self.directory) || slots(&earlier) != slots(&self.directory) {
-            return Err(reject(format!(
+            return Err(rejection_error(format!(
                 "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
             )));
         }
         let steps = self.collect_steps(complete_until.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
         let open = || {
-            let journal = Arc::new(ledger.journal()?);
-            restore_ledger(group, Release::CURRENT.behaviour, &ledger.open_checkpoint_store()?, &journal)
+            let journal = Arc::new(ledger.open_journal()?);
+            restore_ledger(
+                group,
+                ReleaseVersions::CURRENT.behaviour,
+                &ledger.open_checkpoint_store()?,
+                &journal,
+            )
         };
         let updates = reconcile::directory_updates(group, &earlier, &self.directory);
         let plan = reconcile::plan_reconciliation(&open, &updates, &steps, self.request.suspense)
             .map_err(self.io_error())?;
-        let plan = plan.map_err(reject)?;
+        let plan = plan.map_err(rejection_error)?;
         if self.request.installs {
-            self.install(&ledger, &plan, &local)?;
+            self.install_recovered_replica(&ledger, &plan, &local)?;
         }
         Ok(RecoveredShard { backup, complete_until, is_from_replica, transfers: plan.transfers })
     }
@@ -259,9 +273,9 @@ impl ShardRecoveryJob<'_> {
             &Executor::Threads,
             self.disk.clone(),
             config,
-            config.cluster_id().map_err(reject)?,
+            config.cluster_id().map_err(rejection_error)?,
         );
-        let log = log.map_err(|error| reject(error.to_string()))?;
+        let log = log.map_err(|error| rejection_error(error.to_string()))?;
         let (purged, entries) = log.read_group(GroupId(self.request.group)).map_err(self.io_error())?;
         Ok(LocalLog { purged, entries })
     }
@@ -272,14 +286,14 @@ impl ShardRecoveryJob<'_> {
 
     /// A mark for checkpoints in the scratch directory, at the start of a new shard's log.
     fn scratch_mark(&self) -> SnapshotMark {
-        SnapshotMark::initial(&peers(&[self.request.config]))
+        SnapshotMark::initial(&raft_members_from_configs(&[self.request.config]))
     }
 
     /// Writes the state from which a shard's own archived log continues into a scratch directory.
     fn restore_base(&self, group: u32) -> Result<ShardDir, BackupError> {
         let ledger = ShardDir::open(self.disk.clone(), Self::scratch_dir(&group.to_string()))
             .map_err(self.io_error())?;
-        let lineage = self.logs.lineage(group);
+        let lineage = self.logs.shard_log_lineage(group);
         let contents = ancestor_contents(self.backup_dir, &self.manifest, lineage[0].0)?;
         unpack_backup(
             self.backup_dir,
@@ -292,7 +306,7 @@ impl ShardRecoveryJob<'_> {
             self.logs.apply(
                 *log,
                 &ledger,
-                (self.scratch_mark(), self.directory.skipped_in(log.0)),
+                (self.scratch_mark(), self.directory.skipped_commands_of_shard(log.0)),
                 &mut |_bytes| {},
             )?;
         }
@@ -300,13 +314,13 @@ impl ShardRecoveryJob<'_> {
     }
 
     /// Rebuilds the lost shard's ledger as far as any log reaches. Also returns whether this node contributed.
-    fn rebuild(&self, local: &LocalLog) -> Result<(ShardDir, bool), BackupError> {
+    fn rebuild_ledger(&self, local: &LocalLog) -> Result<(ShardDir, bool), BackupError> {
         let (group, ledger) = (self.request.group, self.restore_base(self.request.group)?);
         let apply = |machine: &mut ShardMachine, position, batch: &EntryBatch| {
-            machine.apply(position, batch, Recipient::Discard).map(drop).map_err(self.io_error())
+            machine.apply(position, batch, ResponseRecipient::Discard).map(drop).map_err(self.io_error())
         };
         let (mut archived, mut is_from_replica) = (LogPosition::default(), false);
-        let checkpoint = || (self.scratch_mark(), self.directory.skipped_in(group));
+        let checkpoint = || (self.scratch_mark(), self.directory.skipped_commands_of_shard(group));
         replay_and_checkpoint(group, &ledger, checkpoint(), &mut |machine| {
             archived = machine.meta().position.unwrap_or_default();
             for batches in self.logs.entry_batches(group) {
@@ -315,7 +329,7 @@ impl ShardRecoveryJob<'_> {
                     archived = position;
                 }
             }
-            for (position, batch) in local.after(archived) {
+            for (position, batch) in local.entries_after(archived) {
                 apply(machine, position, &batch)?;
                 is_from_replica = true;
             }
@@ -330,7 +344,7 @@ impl ShardRecoveryJob<'_> {
         copy_checkpoint(group, &self.replica_dir()?, &copy).map_err(self.io_error())?;
         replay_and_checkpoint(group, &copy, checkpoint(), &mut |machine| {
             let start = machine.meta().position.unwrap_or_default();
-            local.after(start).try_for_each(|(position, batch)| apply(machine, position, &batch))
+            local.entries_after(start).try_for_each(|(position, batch)| apply(machine, position, &batch))
         })?;
         Ok((copy, true))
     }
@@ -342,14 +356,17 @@ impl ShardRecoveryJob<'_> {
     /// Replays the other shards one at a time, and returns their steps with the lost shard after a log time.
     fn collect_steps(&self, after: u64) -> Result<Vec<steps::ObservedStep>, BackupError> {
         let mut collector = steps::StepCollector::new(&self.directory, self.request.group, after);
-        for group in
-            self.directory.groups().map(|shard| shard.group).filter(|group| *group != self.request.group)
+        for group in self
+            .directory
+            .all_shard_entries()
+            .map(|shard| shard.group)
+            .filter(|group| *group != self.request.group)
         {
             let ledger = self.restore_base(group)?;
             replay_and_checkpoint(
                 group,
                 &ledger,
-                (self.scratch_mark(), self.directory.skipped_in(group)),
+                (self.scratch_mark(), self.directory.skipped_commands_of_shard(group)),
                 &mut |machine| {
                     for batches in self.logs.entry_batches(group) {
                         for (position, batch) in batches? {
@@ -366,39 +383,41 @@ impl ShardRecoveryJob<'_> {
     }
 
     /// Applies the plan to the rebuilt ledger, and makes that the node's replica.
-    fn install(
+    fn install_recovered_replica(
         &self,
         ledger: &ShardDir,
         plan: &reconcile::ReconciliationPlan,
         local: &LocalLog,
     ) -> Result<(), BackupError> {
-        let (group, config, last) = (self.request.group, self.request.config, local.last());
+        let (group, config, last) = (self.request.group, self.request.config, local.last_position());
         // The term is one in which this node has voted, and the index leaves a gap after every surviving entry.
         let position = LogPosition {
             term: last.term,
             index: last.index.max(self.logs.archive_end(group)?) + NEW_LOG_INDEX_GAP,
         };
-        let node =
-            self.directory.node(config.node_id()).ok_or_else(|| reject("this node is not in the cluster"))?;
+        let node = self
+            .directory
+            .node_entry(config.node_id())
+            .ok_or_else(|| rejection_error("this node is not in the cluster"))?;
         let voters = [(config.node_id(), fen_raft::Peer { address: node.peer_address.clone() })].into();
         replay_and_checkpoint(
             group,
             ledger,
-            (SnapshotMark::at(position, &voters), Vec::new()),
+            (SnapshotMark::at_position(position, &voters), Vec::new()),
             &mut |machine| {
                 for command in &plan.commands {
                     apply_command(machine, command, position, self.request.until).map_err(self.io_error())?;
                 }
-                if machine.books().digest() == plan.digest {
+                if machine.books().state_digest() == plan.digest {
                     return Ok(());
                 }
-                Err(reject(
+                Err(rejection_error(
                     "the recovered ledger differs from the one that was calculated: nothing was changed",
                 ))
             },
         )?;
         let archive = config.archive.as_ref().map_or(Path::new(""), |archive| &archive.directory);
-        let archive = fen_objects::absolute(archive).map_err(file_error(archive))?;
+        let archive = fen_objects::absolute_location(archive).map_err(file_error(archive))?;
         let keys = ArchiveSource { archive, cluster: self.manifest.cluster.clone() };
         keys.write_to_node(&config.data).map_err(self.io_error())?;
         let current = self.replica_dir()?;
@@ -414,15 +433,17 @@ fn apply_command(
     log_time: u64,
 ) -> io::Result<()> {
     let mut packer = EntryBatchPacker::default();
-    packer.add(command);
-    let batch =
-        EntryBatch { timestamp: machine.shard().book().clock().get(), body: packer.finish_at(log_time) };
-    machine.apply(position, &batch, Recipient::Discard).map(drop)
+    packer.add_command(command);
+    let batch = EntryBatch {
+        timestamp: machine.shard().book().clock().get(),
+        body: packer.finish_with_log_time(log_time),
+    };
+    machine.apply(position, &batch, ResponseRecipient::Discard).map(drop)
 }
 
 /// Copies a ledger's checkpoint and the segments that the target lacks.
 fn copy_checkpoint(group: u32, from: &ShardDir, to: &ShardDir) -> io::Result<()> {
     let snapshot = point_in_time::open_machine(group, from)?.state_snapshot()?;
     let snapshot = snapshot.ok_or_else(|| io::Error::other(format!("shard {group} has no checkpoint")))?;
-    install::unpack_snapshot(&*snapshot.content, to, &to.journal()?, None)
+    install::unpack_snapshot(&*snapshot.content, to, &to.open_journal()?, None)
 }

@@ -4,7 +4,7 @@
 use super::point_in_time::{
     ArchivedLog, LogStart, LogStarts, RestorePoint, archive_disk, log_starts_after_backup, verify_file,
 };
-use super::splits::{LoggedSplit, splits_in};
+use super::splits::{LoggedSplit, read_logged_splits};
 use super::{BackupDirectory, BackupError};
 use crate::directory::{SHARD_COPY_LOG_INDEX, SplitEvent};
 use crate::node::log_archive::{ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, has_diverged};
@@ -60,14 +60,14 @@ impl ArchivedLogVerifier {
         for file in ArchivedLog::find(disk, LogOwner { cluster, group: 0 }, *start)?.files {
             let splits = match self.splits.entry(file) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(unknown) => match splits_in(disk, cluster, &file) {
+                Entry::Vacant(unknown) => match read_logged_splits(disk, cluster, &file) {
                     Ok(splits) => unknown.insert(splits),
                     // The verification of the directory's log reports this file.
                     Err(_) => break,
                 },
             };
             for split in splits.iter().filter(|split| split.index > start.index) {
-                if let Some(copy) = split.copy() {
+                if let Some(copy) = split.reproducible_copy() {
                     added
                         .entry(copy.group)
                         .or_insert(LogStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
@@ -92,7 +92,7 @@ impl ArchivedLogVerifier {
         start: LogStart,
     ) -> Result<u64, BackupError> {
         let log = ArchivedLog::find(disk, owner, start)?;
-        let mut chain = VerifiedLogChain::after(GroupId(owner.group), start.index, start.latest);
+        let mut chain = VerifiedLogChain::starting_after(GroupId(owner.group), start.index, start.latest);
         let mut until = start.latest;
         for file in log.anchor.iter().chain(&log.files) {
             let touches_backup = file.first <= start.index + 1;
@@ -127,7 +127,7 @@ pub fn find_restorable_span(
 ) -> Result<RestorableSpan, BackupError> {
     let backup_dir: BackupDirectory = backup_dir.into();
     let mut manifests = Vec::new();
-    for name in backup_dir.backups()? {
+    for name in backup_dir.list_backups()? {
         manifests.push(backup_dir.read_manifest(&name)?);
     }
     let cluster = manifests.last().map(|manifest| manifest.cluster.clone()).unwrap_or_default();
@@ -152,7 +152,7 @@ pub fn find_restorable_span(
                 *start,
             )?);
         }
-        span.add((from, until.saturating_sub(1).max(from)));
+        span.add_range((from, until.saturating_sub(1).max(from)));
     }
     if needed.is_empty() {
         return Err(BackupError::Rejected(format!(
@@ -191,7 +191,7 @@ pub fn find_restorable_span(
 
 impl RestorableSpan {
     /// Adds the restorable range of a backup, which must be later than those already added.
-    fn add(&mut self, (from, until): (u64, u64)) {
+    fn add_range(&mut self, (from, until): (u64, u64)) {
         match self.ranges.last_mut() {
             Some(last) if from <= last.1 => last.1 = last.1.max(until),
             Some(_) | None => self.ranges.push((from, until)),
@@ -215,7 +215,7 @@ mod tests {
     fn overlapping_backups_merge_into_one_range() {
         let mut span = RestorableSpan::default();
         for range in [(10, 20), (15, 40), (40, 50), (60, 60), (70, 90)] {
-            span.add(range);
+            span.add_range(range);
         }
         assert_eq!(span.ranges, [(10, 50), (60, 60), (70, 90)]);
     }

@@ -18,13 +18,13 @@ pub(super) struct LoggedSplit {
 
 impl LoggedSplit {
     /// Returns the copy, if this entry records one that can be reproduced.
-    pub(super) fn copy(&self) -> Option<SplitCopy> {
+    pub(super) fn reproducible_copy(&self) -> Option<SplitCopy> {
         if let SplitEvent::Copied(copy) = self.event { Some(copy).filter(|copy| copy.at > 0) } else { None }
     }
 }
 
 /// Returns the steps of splits in one file of the directory's log.
-pub(super) fn splits_in(
+pub(super) fn read_logged_splits(
     disk: &dyn Disk,
     cluster: u128,
     file: &LogRange,
@@ -33,7 +33,7 @@ pub(super) fn splits_in(
     for entry in log_archive::read(disk, LogOwner { cluster, group: GroupId::DIRECTORY.0 }, file)?.entries {
         let Some(batch) = entry.entry_batch() else { continue };
         time = log_time_of(GroupId::DIRECTORY, &batch).max(time);
-        let event = DirectoryChange::decode(&batch.body).ok().as_ref().and_then(SplitEvent::of);
+        let event = DirectoryChange::decode(&batch.body).ok().as_ref().and_then(SplitEvent::from_change);
         splits.extend(event.map(|event| LoggedSplit { index: entry.position.index, time, event }));
     }
     Ok(splits)

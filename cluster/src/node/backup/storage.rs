@@ -22,7 +22,7 @@ impl std::fmt::Debug for BackupStorage {
 }
 
 impl BackupStorage {
-    pub(super) fn at(root: &Path) -> Self {
+    pub(super) fn from_root(root: &Path) -> Self {
         let open = || fen_objects::open_bucket(root).map_err(|error| error.to_string());
         Self { root: root.to_owned(), bucket: fen_objects::is_url(root).then(open) }
     }
@@ -39,7 +39,7 @@ impl BackupStorage {
     }
 
     /// Checks that backups can be written here safely, and creates the directory.
-    pub(super) fn prepare(&self, is_encrypted: bool) -> Result<(), BackupError> {
+    pub(super) fn prepare_for_writing(&self, is_encrypted: bool) -> Result<(), BackupError> {
         if self.bucket.is_none() {
             fen_objects::check_mount(&self.root).map_err(BackupError::Rejected)?;
             return fs::create_dir_all(&self.root).map_err(file_error(&self.root));
@@ -67,7 +67,7 @@ impl BackupStorage {
         Ok(start)
     }
 
-    pub(super) fn size(&self, path: &Path) -> io::Result<u64> {
+    pub(super) fn file_size(&self, path: &Path) -> io::Result<u64> {
         match self.bucket_and_path(path)? {
             Some((bucket, key)) => bucket.size(key),
             None => Ok(fs::metadata(path)?.len()),
@@ -76,7 +76,7 @@ impl BackupStorage {
 
     /// An unreachable server is an error, so that its files are not reported as missing.
     pub(super) fn exists(&self, path: &Path) -> Result<bool, BackupError> {
-        match self.size(path) {
+        match self.file_size(path) {
             Err(error) if self.bucket.is_some() && error.kind() != io::ErrorKind::NotFound => {
                 Err(file_error(path)(error))
             }
@@ -85,7 +85,7 @@ impl BackupStorage {
     }
 
     /// Returns the names at the top of the directory.
-    pub(super) fn names(&self) -> io::Result<Vec<String>> {
+    pub(super) fn list_root_names(&self) -> io::Result<Vec<String>> {
         if let Some((bucket, key)) = self.bucket_and_path(&self.root)? {
             return bucket.list(key);
         }

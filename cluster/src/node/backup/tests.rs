@@ -5,30 +5,45 @@
 use super::{MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
-use crate::shard::machine::tests::{BANK, account, apply, customer, machine, pay};
+use crate::shard::machine::tests::{
+    BANK_ACCOUNT, apply, customer_account_id, empty_test_machine, sample_account, sample_bank_payment,
+};
 use fen_book::{Transfer, TransferFlags};
-use fen_net::{INITIAL_BEHAVIOUR, NodeId, Release};
-use fen_raft::{Checkpoint, Peer, SnapshotMark, StateMachine as _};
+use fen_net::{INITIAL_BEHAVIOUR, NodeId, ReleaseVersions};
+use fen_raft::{CheckpointProgress, Peer, SnapshotMark, StateMachine as _};
 use zerocopy::IntoBytes as _;
 
 /// Returns the snapshot that a small shard sends to another replica or a backup under this behaviour version.
-fn snapshot(behaviour: u16) -> Vec<u8> {
-    let mut machine = machine();
+fn sample_snapshot(behaviour: u16) -> Vec<u8> {
+    let mut machine = empty_test_machine();
     if behaviour > INITIAL_BEHAVIOUR {
         apply(&mut machine, 1, steps::kind::ACTIVATE_BEHAVIOUR, &behaviour.to_le_bytes());
     }
-    apply(&mut machine, 2, kind::CREATE_ACCOUNTS, [account(BANK), account(customer(5))].as_bytes());
-    let payments = [pay(1, customer(5), TransferFlags::NONE), pay(2, customer(5), TransferFlags::PENDING)];
+    apply(
+        &mut machine,
+        2,
+        kind::CREATE_ACCOUNTS,
+        [sample_account(BANK_ACCOUNT), sample_account(customer_account_id(5))].as_bytes(),
+    );
+    let payments = [
+        sample_bank_payment(1, customer_account_id(5), TransferFlags::NONE),
+        sample_bank_payment(2, customer_account_id(5), TransferFlags::PENDING),
+    ];
     apply(&mut machine, 3, kind::CREATE_TRANSFERS, payments.as_bytes());
-    let payment = Transfer { debit_account_id: customer(5), ..pay(3, customer(9), TransferFlags::NONE) };
+    let payment = Transfer {
+        debit_account_id: customer_account_id(5),
+        ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
+    };
     apply(&mut machine, 4, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
 
     let members = [(NodeId(1), Peer { address: "127.0.0.1:7101".to_owned() })];
     let mut written = machine.checkpoint(SnapshotMark::bootstrap(&members.into()).unwrap()).unwrap();
     let content = loop {
         match written {
-            Checkpoint::Complete(snapshot) => break snapshot.content,
-            Checkpoint::InProgress | Checkpoint::Waiting => written = machine.step_checkpoint().unwrap(),
+            CheckpointProgress::Complete(snapshot) => break snapshot.content,
+            CheckpointProgress::InProgress | CheckpointProgress::Waiting => {
+                written = machine.step_checkpoint().unwrap()
+            }
         }
     };
     let mut bytes = vec![0; usize::try_from(content.size().unwrap()).unwrap()];
@@ -38,8 +53,9 @@ fn snapshot(behaviour: u16) -> Vec<u8> {
 
 #[test]
 fn snapshot_and_backup_bytes_are_stable_per_format_version() {
-    for behaviour in [INITIAL_BEHAVIOUR, fen_book::Behaviour::FIFTH.get(), Release::CURRENT.behaviour] {
-        let bytes = snapshot(behaviour);
+    for behaviour in [INITIAL_BEHAVIOUR, fen_book::Behaviour::FIFTH.get(), ReleaseVersions::CURRENT.behaviour]
+    {
+        let bytes = sample_snapshot(behaviour);
         assert_eq!(&bytes[..7], b"FENPICT");
         let (format_version, tables) = (char::from(bytes[7]), fen_ledger::shard::CHECKPOINT_VERSION);
         let book = fen_book::snapshot::SNAPSHOT_VERSION;
@@ -51,8 +67,8 @@ fn snapshot_and_backup_bytes_are_stable_per_format_version() {
     let manifest = Manifest {
         version: MANIFEST_FORMAT_VERSION,
         cluster: "0000000000000000000000000c0ffee0".to_owned(),
-        directory: super::hash_of(b"directory"),
-        shards: vec![ManifestShardEntry { group: 1, contents: super::hash_of(b"contents") }],
+        directory: super::sha256_hex(b"directory"),
+        shards: vec![ManifestShardEntry { group: 1, contents: super::sha256_hex(b"contents") }],
     };
     let text = serde_json::to_vec_pretty(&manifest).unwrap();
     fen_kept::formats::assert_unchanged(&format!("backup {MANIFEST_FORMAT_VERSION}"), &[&text]);

@@ -25,7 +25,7 @@ impl KnownLeaders {
     }
 
     /// Records that a shard's leader has responded after `latency`.
-    pub(super) fn record(&self, group: GroupId, leader: NodeId, latency: Duration) {
+    pub(super) fn record_leader_response(&self, group: GroupId, leader: NodeId, latency: Duration) {
         if latency <= KNOWN_LEADER_LATENCY_MAX {
             self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(group, leader);
         }

@@ -30,13 +30,13 @@ const STEP_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// The responses of target shards, which the source shard records in its log.
 #[derive(Default)]
-pub(super) struct Acknowledgements {
+pub(super) struct TargetShardResponses {
     decisions: Vec<LegDecision>,
     /// The reservations whose legs were posted or voided.
     ended: Vec<TransferId>,
 }
 
-impl Acknowledgements {
+impl TargetShardResponses {
     pub(super) fn is_empty(&self) -> bool {
         self.decisions.is_empty() && self.ended.is_empty()
     }
@@ -49,7 +49,7 @@ impl Acknowledgements {
 
 /// The shard that a command is for.
 #[derive(Clone, Copy)]
-enum Destination<'a> {
+enum StepDestination<'a> {
     Source,
     /// The shard of these transfers' payees.
     Target(StreamKey, &'a [CrossShardTransfer]),
@@ -75,21 +75,21 @@ impl StepSender {
         &self,
         key: StreamKey,
         transfers: &[CrossShardTransfer],
-    ) -> Result<Acknowledgements, ServeError> {
-        let target = Destination::Target(key, transfers);
+    ) -> Result<TargetShardResponses, ServeError> {
+        let target = StepDestination::Target(key, transfers);
         Ok(if key.awaits_decision {
-            Acknowledgements {
+            TargetShardResponses {
                 decisions: self.deliver_incoming_legs(target, transfers).await?,
                 ended: Vec::new(),
             }
         } else {
-            Acknowledgements { decisions: Vec::new(), ended: self.resolve_legs(target, transfers).await? }
+            TargetShardResponses { decisions: Vec::new(), ended: self.resolve_legs(target, transfers).await? }
         })
     }
 
     /// Records responses in the source shard's log. The commands are submitted together, so that they share a
     /// log entry.
-    pub(super) async fn record(&self, responses: &Acknowledgements) -> Result<(), ServeError> {
+    pub(super) async fn record_responses(&self, responses: &TargetShardResponses) -> Result<(), ServeError> {
         let decided =
             responses.decisions.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_decisions(chunk));
         let ended = responses.ended.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_ends(chunk));
@@ -98,7 +98,7 @@ impl StepSender {
     }
 
     async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
-        let (_, failing) = self.run_step(Destination::Source, kind::DECIDE_ON_SOURCE, decisions).await?;
+        let (_, failing) = self.run_step(StepDestination::Source, kind::DECIDE_ON_SOURCE, decisions).await?;
         for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
             tracing::error!(
                 transfer = decision.id.get(),
@@ -110,35 +110,35 @@ impl StepSender {
 
     async fn record_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
         self.submit_with_retry(
-            Destination::Source,
-            &encode_step_command(Destination::Source, kind::RECORD_LEG_END_ON_SOURCE, ids),
+            StepDestination::Source,
+            &encode_step_command(StepDestination::Source, kind::RECORD_LEG_END_ON_SOURCE, ids),
         )
         .await
         .map(drop)
     }
 
-    fn group(&self, destination: Destination<'_>) -> GroupId {
+    fn destination_group(&self, destination: StepDestination<'_>) -> GroupId {
         match destination {
-            Destination::Source => GroupId(self.source),
-            Destination::Target(key, _) => key.to,
+            StepDestination::Source => GroupId(self.source),
+            StepDestination::Target(key, _) => key.to,
         }
     }
 
     /// Returns whether a transfer now belongs to another stream.
-    fn has_moved(&self, destination: Destination<'_>) -> bool {
-        let Destination::Target(key, transfers) = destination else { return false };
+    fn has_moved(&self, destination: StepDestination<'_>) -> bool {
+        let StepDestination::Target(key, transfers) = destination else { return false };
         let directory = self.router.directory();
-        transfers.iter().any(|transfer| StreamKey::of(transfer, self.source, &directory) != key)
+        transfers.iter().any(|transfer| StreamKey::for_transfer(transfer, self.source, &directory) != key)
     }
 
     /// Sends a request to a shard's leader, directly if it is known.
-    async fn attempt(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+    async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
         let (leader, started) = (self.leaders.take(group), Instant::now());
         let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { STEP_ATTEMPT_TIMEOUT };
         let response = self.router.request_via(leader, group, request, started + timeout).await?;
         // The router tries this node first anyway.
         if response.leader != self.router.node() {
-            self.leaders.record(group, response.leader, started.elapsed());
+            self.leaders.record_leader_response(group, response.leader, started.elapsed());
         }
         Ok(response.bytes)
     }
@@ -147,15 +147,15 @@ impl StepSender {
     /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
     async fn submit_with_retry(
         &self,
-        destination: Destination<'_>,
+        destination: StepDestination<'_>,
         command: &PackedCommand,
     ) -> Result<Option<Bytes>, ServeError> {
-        let (group, request) = (self.group(destination), PeerRequest::Submit(command.clone()));
+        let (group, request) = (self.destination_group(destination), PeerRequest::Submit(command.clone()));
         loop {
-            if self.router.directory().fails_at(group, command) {
+            if self.router.directory().is_known_to_fail(group, command) {
                 return Ok(None);
             }
-            let error = match self.attempt(group, &request).await {
+            let error = match self.try_send_to_leader(group, &request).await {
                 Ok(response) if response.is_empty() && command.kind != kind::RECORD_LEG_END_ON_SOURCE => {
                     ServeError::Unavailable("the command was skipped".to_owned())
                 }
@@ -180,14 +180,14 @@ impl StepSender {
     /// failing payments.
     async fn run_step<T: IntoBytes + Immutable>(
         &self,
-        destination: Destination<'_>,
+        destination: StepDestination<'_>,
         command_kind: u16,
         steps: &[T],
     ) -> Result<(Bytes, Vec<usize>), ServeError> {
         let single = |step: &T| encode_step_command(destination, command_kind, std::slice::from_ref(step));
-        let (group, directory) = (self.group(destination), self.router.directory());
+        let (group, directory) = (self.destination_group(destination), self.router.directory());
         let is_known_to_fail = directory.has_skipped_commands(group)
-            && steps.iter().any(|step| directory.fails_at(group, &single(step)));
+            && steps.iter().any(|step| directory.is_known_to_fail(group, &single(step)));
         if !is_known_to_fail {
             let batch = encode_step_command(destination, command_kind, steps);
             if let Some(response) = self.submit_with_retry(destination, &batch).await? {
@@ -207,7 +207,7 @@ impl StepSender {
     /// Sends the incoming legs to the target shard and returns its decisions.
     async fn deliver_incoming_legs(
         &self,
-        target: Destination<'_>,
+        target: StepDestination<'_>,
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<LegDecision>, ServeError> {
         let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
@@ -226,7 +226,7 @@ impl StepSender {
     /// payers' funds. These payments are moved to the end of both the result and `requested`.
     async fn abort_failing(
         &self,
-        target: Destination<'_>,
+        target: StepDestination<'_>,
         requested: &mut Vec<Transfer>,
         (decisions, failing): (Bytes, Vec<usize>),
     ) -> Result<Bytes, ServeError> {
@@ -249,7 +249,7 @@ impl StepSender {
     /// Posts or voids pending legs, and returns the ids of the transfers whose legs have ended.
     async fn resolve_legs(
         &self,
-        target: Destination<'_>,
+        target: StepDestination<'_>,
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<TransferId>, ServeError> {
         let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
@@ -281,13 +281,13 @@ impl StepSender {
 
 /// Encodes a step. One for the target shard names the pair of shards whose clearing account it uses.
 fn encode_step_command<T: IntoBytes + Immutable>(
-    destination: Destination<'_>,
+    destination: StepDestination<'_>,
     kind: u16,
     steps: &[T],
 ) -> PackedCommand {
     let body = match destination {
-        Destination::Source => Bytes::copy_from_slice(steps.as_bytes()),
-        Destination::Target(key, _) => steps::encode_step(key.pair, steps),
+        StepDestination::Source => Bytes::copy_from_slice(steps.as_bytes()),
+        StepDestination::Target(key, _) => steps::encode_step(key.pair, steps),
     };
     PackedCommand { kind, body }
 }

@@ -45,15 +45,19 @@ pub(super) struct StreamKey {
 }
 
 impl StreamKey {
-    pub(super) fn of(transfer: &CrossShardTransfer, local_shard: u32, directory: &Directory) -> Self {
+    pub(super) fn for_transfer(
+        transfer: &CrossShardTransfer,
+        local_shard: u32,
+        directory: &Directory,
+    ) -> Self {
         let slot = match home(transfer.transfer.credit_account_id) {
             Home::Slot(slot) => Some(slot),
             Home::Everywhere | Home::Inherited => None,
         };
         Self {
-            to: slot.and_then(|slot| directory.shard_of(slot)).unwrap_or(GroupId(transfer.target)),
+            to: slot.and_then(|slot| directory.shard_of_slot(slot)).unwrap_or(GroupId(transfer.target)),
             is_payee_moving: slot.is_some_and(|slot| directory.is_moving(slot)),
-            pair: (transfer.source(local_shard), transfer.target),
+            pair: (transfer.source_shard(local_shard), transfer.target),
             awaits_decision: transfer.stage() == CrossShardStage::Out,
         }
     }
@@ -136,12 +140,13 @@ mod tests {
     use super::*;
     use fen_book::Transfer;
 
-    fn key(target: u32) -> StreamKey {
+    fn sample_stream_key(target: u32) -> StreamKey {
         StreamKey { to: GroupId(target), is_payee_moving: false, pair: (1, target), awaits_decision: true }
     }
 
     fn push(streams: &mut CrossShardStreams, target: u32) {
-        streams.push(key(target), CrossShardTransfer::new_reserved(Transfer::default(), target));
+        streams
+            .push(sample_stream_key(target), CrossShardTransfer::new_reserved(Transfer::default(), target));
     }
 
     /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
@@ -180,7 +185,7 @@ mod tests {
         }
         assert_eq!(streams.time_to_interval_end(0), None);
         assert!(streams.start_round().iter().all(|(_, transfers)| transfers.len() == 512));
-        assert_eq!([2, 3].map(|target| streams.finish(key(target)).as_millis()), [12, 0]);
+        assert_eq!([2, 3].map(|target| streams.finish(sample_stream_key(target)).as_millis()), [12, 0]);
     }
 
     #[test]
@@ -189,14 +194,14 @@ mod tests {
         push(&mut streams, 2);
         push(&mut streams, 3);
         assert_eq!(streams.start_round().len(), 2);
-        assert_eq!(streams.finish(key(3)), Duration::from_millis(4));
+        assert_eq!(streams.finish(sample_stream_key(3)), Duration::from_millis(4));
         push(&mut streams, 2);
         push(&mut streams, 3);
         assert_eq!(streams.time_to_interval_end(0), None);
         let round = streams.start_round();
         assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
-        assert_eq!(streams.finish(key(3)), Duration::ZERO);
-        streams.finish(key(2));
+        assert_eq!(streams.finish(sample_stream_key(3)), Duration::ZERO);
+        streams.finish(sample_stream_key(2));
         assert_eq!(streams.start_round().len(), 1, "the waiting transfer was kept");
     }
 }

@@ -17,7 +17,9 @@ use crate::shard::customer_records::{
     VERSION_CONFLICT_RESPONSE,
 };
 use bytes::Bytes;
-use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, purpose};
+use fen_customers::{
+    CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, build_purpose_entry,
+};
 use fen_raft::GroupId;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,9 +37,14 @@ pub(super) struct CustomerWritePlan {
 
 impl CustomerWritePlan {
     /// Replaces a record with an entry that has a later version.
-    pub(super) fn put(&mut self, records: &CustomerRecords, id: CustomerRecordId, entry: &SealedEntry) {
+    pub(super) fn replace_record(
+        &mut self,
+        records: &CustomerRecords,
+        id: CustomerRecordId,
+        entry: &SealedEntry,
+    ) {
         let key = StoredKey { record: id, version: entry.version, key: entry.key() };
-        let same_key = records.live(id).filter(|current| current.key_id == key.id());
+        let same_key = records.live_record(id).filter(|current| current.key_id == key.id());
         if same_key.is_none() {
             self.keys.push(key);
         }
@@ -48,15 +55,17 @@ impl CustomerWritePlan {
             key_id: key.id(),
             content: Bytes::copy_from_slice(entry.content()),
         };
-        self.command.writes.push(RecordWrite { id, expected_version: records.version(id), record });
+        self.command.writes.push(RecordWrite { id, expected_version: records.record_version(id), record });
     }
 
     /// Erases a customer, with at least this version.
-    pub(super) fn erase(&mut self, records: &CustomerRecords, customer: u64, version_min: u64) {
-        let latest = records.of_customer(customer).map(|(_, record)| record.version).max().unwrap_or(0);
-        let (id, version) = (CustomerRecordId::details(customer), version_min.max(latest.saturating_add(1)));
+    pub(super) fn erase_customer(&mut self, records: &CustomerRecords, customer: u64, version_min: u64) {
+        let latest =
+            records.records_of_customer(customer).map(|(_, record)| record.version).max().unwrap_or(0);
+        let (id, version) =
+            (CustomerRecordId::for_customer_details(customer), version_min.max(latest.saturating_add(1)));
         let record = StoredRecord::tombstone(version);
-        self.command.writes.push(RecordWrite { id, expected_version: records.version(id), record });
+        self.command.writes.push(RecordWrite { id, expected_version: records.record_version(id), record });
     }
 }
 
@@ -78,22 +87,22 @@ impl NodeContext {
         if !view.records.has_applied(id) {
             let mut plan = match request {
                 CustomerRequest::Change(changes) => {
-                    let changes = changes
-                        .iter()
-                        .map(|(customer, fields)| (CustomerRecordId::details(*customer), fields.clone()));
+                    let changes = changes.iter().map(|(customer, fields)| {
+                        (CustomerRecordId::for_customer_details(*customer), fields.clone())
+                    });
                     let changes = changes.collect();
                     self.plan_changes(group, &view, changes).await?
                 }
                 CustomerRequest::Explain { payment, payer, text } => {
                     let id = CustomerRecordId { customer: *payer, payment: Some(*payment) };
-                    self.plan_changes(group, &view, vec![(id, purpose(*payer, text))]).await?
+                    self.plan_changes(group, &view, vec![(id, build_purpose_entry(*payer, text))]).await?
                 }
                 CustomerRequest::Erase(customer) => self.plan_erasure(&view, *customer)?,
                 CustomerRequest::Names(_)
                 | CustomerRequest::Purposes(_)
                 | CustomerRequest::Find { .. }
                 | CustomerRequest::Read(_)
-                | CustomerRequest::Copy(_) => return Err(protocol::malformed()),
+                | CustomerRequest::Copy(_) => return Err(protocol::malformed_message_error()),
             };
             if plan.command.writes.len() > 1 && plan.command.encode().len() > BODY_BYTES_MAX {
                 return Ok(None);
@@ -106,8 +115,9 @@ impl NodeContext {
             return Ok(Some(CustomerReply::Done { missing: Vec::new() }));
         };
         let records = self.replica_view(group).await?.records;
-        let version =
-            records.get(CustomerRecordId::details(*customer)).map_or(0, |record| record.erased_version);
+        let version = records
+            .get(CustomerRecordId::for_customer_details(*customer))
+            .map_or(0, |record| record.erased_version);
         Ok(Some(CustomerReply::Done { missing: self.destroy_keys(group, *customer, version).await }))
     }
 
@@ -117,17 +127,17 @@ impl NodeContext {
     }
 
     fn plan_erasure(&self, view: &CustomerView, customer: u64) -> Result<CustomerWritePlan, ServeError> {
-        let id = CustomerRecordId::details(customer);
-        if !view.serves(id.slot()) {
+        let id = CustomerRecordId::for_customer_details(customer);
+        if !view.serves_slot(id.slot()) {
             return Err(ServeError::Busy);
         }
-        if view.records.live(id).is_none() {
+        if view.records.live_record(id).is_none() {
             return Err(ServeError::Rejected(format!(
                 "customer {customer} has no entry in the customer file"
             )));
         }
         let mut plan = CustomerWritePlan::default();
-        plan.erase(&view.records, customer, self.version_now());
+        plan.erase_customer(&view.records, customer, self.version_now());
         Ok(plan)
     }
 
@@ -140,7 +150,7 @@ impl NodeContext {
     ) -> Result<CustomerWritePlan, ServeError> {
         let (records, ids): (_, Vec<CustomerRecordId>) =
             (&view.records, changes.iter().map(|(id, _)| *id).collect());
-        if !ids.iter().all(|id| view.serves(id.slot())) {
+        if !ids.iter().all(|id| view.serves_slot(id.slot())) {
             return Err(ServeError::Busy);
         }
         let mut entries = self.sealed_entries(group, records, &ids).await?;
@@ -149,7 +159,7 @@ impl NodeContext {
         });
         for (id, fields) in changes {
             let existing = entries.remove(&id);
-            if existing.is_none() && id.payment.is_none() && records.live(id).is_some() {
+            if existing.is_none() && id.payment.is_none() && records.live_record(id).is_some() {
                 return Err(ServeError::Rejected(format!(
                     "the key of customer {} was not restored: run fen customer restore, or erase the customer and \
                      enter the details again",
@@ -165,9 +175,11 @@ impl NodeContext {
             }
             if current.as_ref() != Some(&details) {
                 // A payment text must be later than any erasure of its payer, or its key would be destroyed.
-                let latest = records.version(id).max(records.version(CustomerRecordId::details(id.customer)));
+                let latest = records
+                    .record_version(id)
+                    .max(records.record_version(CustomerRecordId::for_customer_details(id.customer)));
                 let version = self.version_now().max(latest.saturating_add(1));
-                plan.put(
+                plan.replace_record(
                     records,
                     id,
                     &SealedEntry::seal(entry_id(id), version, key, &details).map_err(failed)?,
@@ -189,7 +201,8 @@ impl NodeContext {
         }
         let request =
             PeerRequest::Submit(PackedCommand { kind: RECORDS_COMMAND_KIND, body: plan.command.encode() });
-        let response = self.router.request(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
+        let response =
+            self.router.request_from_leader(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
         if response.bytes == VERSION_CONFLICT_RESPONSE { Err(ServeError::Busy) } else { Ok(()) }
     }
 }

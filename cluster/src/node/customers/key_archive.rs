@@ -15,7 +15,7 @@ use crate::node::log_archive;
 use fen_book::home::Slot;
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
-use fen_store::log_archive::put;
+use fen_store::log_archive::write_file_atomically;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File};
@@ -75,11 +75,11 @@ pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Ve
     let root = Path::new(&format!("{cluster:032x}")).join(CUSTOMER_KEYS_DIR);
     let files: BTreeSet<u16> = wanted.iter().map(|key| key_file_number(key.record.slot())).collect();
     let mut found = Vec::new();
-    for shard in log_archive::list(&*disk, &root).unwrap_or_default() {
+    for shard in log_archive::list_directory(&*disk, &root).unwrap_or_default() {
         for file in &files {
             let bytes = log_archive::read_file(&*disk, &root.join(&shard).join(file.to_string()));
             let bytes = bytes.ok().flatten().unwrap_or_default();
-            found.extend(decode_rows(&bytes).filter(|key| wanted.contains(&key.reference())));
+            found.extend(decode_rows(&bytes).filter(|key| wanted.contains(&key.key_ref())));
         }
     }
     found
@@ -95,7 +95,7 @@ pub(super) struct ArchivedKeys {
 impl ArchivedKeys {
     /// Fails if the archive has no directory for the cluster, because then it is not mounted.
     pub(super) fn open(disk: Arc<dyn Disk>, cluster: &str, group: GroupId, node: u64) -> io::Result<Self> {
-        if log_archive::list(&*disk, Path::new(cluster)).map_err(io::Error::other)?.is_empty() {
+        if log_archive::list_directory(&*disk, Path::new(cluster)).map_err(io::Error::other)?.is_empty() {
             return Err(io::Error::other("the archive has no logs of this cluster"));
         }
         let dir = Path::new(cluster).join(CUSTOMER_KEYS_DIR).join(group.0.to_string());
@@ -114,11 +114,11 @@ impl ArchivedKeys {
     }
 
     /// Writes every file again, so that all are encrypted with the node's current archive key.
-    pub(super) fn rewrite(&self) -> io::Result<()> {
+    pub(super) fn reencrypt_files(&self) -> io::Result<()> {
         for name in self.disk.list(&self.dir)? {
             let path = self.dir.join(name);
             if let Some(bytes) = log_archive::read_file(&*self.disk, &path).map_err(io::Error::other)? {
-                put(&*self.disk, &path, &bytes, self.node).map_err(io::Error::other)?;
+                write_file_atomically(&*self.disk, &path, &bytes, self.node).map_err(io::Error::other)?;
             }
         }
         Ok(())
@@ -135,11 +135,11 @@ impl ArchivedKeys {
         let before =
             log_archive::read_file(&*self.disk, &path).map_err(io::Error::other)?.unwrap_or_default();
         let merged: BTreeMap<KeyRef, StoredKey> =
-            decode_rows(&before).chain(keys).filter(is_needed).map(|key| (key.reference(), key)).collect();
+            decode_rows(&before).chain(keys).filter(is_needed).map(|key| (key.key_ref(), key)).collect();
         let after: Vec<u8> = merged.values().flat_map(StoredKey::encode).collect();
         if after == before {
             return Ok(());
         }
-        put(&*self.disk, &path, &after, self.node).map_err(io::Error::other)
+        write_file_atomically(&*self.disk, &path, &after, self.node).map_err(io::Error::other)
     }
 }

@@ -11,7 +11,7 @@ use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
-use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
 use bytes::Bytes;
 use fen_customers::SealedEntry;
 use fen_net::NodeId;
@@ -34,7 +34,11 @@ impl NodeContext {
             KeyRequest::Destroy { customer, version } => {
                 let is_erased =
                     move |key: &StoredKey| key.record.customer == customer && key.version <= version;
-                self.customers.with_keys(move |ring| ring.destroy([slot_of(customer)], is_erased)).await?;
+                self.customers
+                    .run_with_key_ring(move |ring| {
+                        ring.destroy_matching_keys([slot_of_customer(customer)], is_erased)
+                    })
+                    .await?;
                 self.customers.keys_changed.notify_one();
                 protocol::encode(&())
             }
@@ -54,26 +58,26 @@ impl NodeContext {
         }
         let directory = self.router.directory();
         let unknown = || ServeError::Unavailable(format!("node {node} is not in the cluster"));
-        let address = &directory.node(NodeId(node)).ok_or_else(unknown)?.peer_address;
+        let address = &directory.node_entry(NodeId(node)).ok_or_else(unknown)?.peer_address;
         let encoded = self.router.encode_request(&PeerRequest::Customers(protocol::encode(&request)));
         protocol::decode(&self.router.request_directory_node(NodeId(node), address, encoded).await?)
     }
 
     async fn store_keys(&self, keys: Vec<StoredKey>) -> Result<(), ServeError> {
-        self.customers.with_keys(move |ring| ring.insert(keys)).await?;
+        self.customers.run_with_key_ring(move |ring| ring.insert(keys)).await?;
         self.customers.keys_changed.notify_one();
         Ok(())
     }
 
     pub(super) async fn local_keys(&self, wanted: Vec<KeyRef>) -> Result<Vec<StoredKey>, ServeError> {
         self.customers
-            .with_keys(move |ring| Ok(wanted.iter().filter_map(|key| ring.get(*key)).collect()))
+            .run_with_key_ring(move |ring| Ok(wanted.iter().filter_map(|key| ring.get(*key)).collect()))
             .await
     }
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
         let records = self.replica_view(group).await?.records;
-        let counting = self.customers.with_keys(move |ring| {
+        let counting = self.customers.run_with_key_ring(move |ring| {
             Ok(records.slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
         });
         counting.await
@@ -82,7 +86,8 @@ impl NodeContext {
     /// Returns the nodes that have a replica of a shard or are about to get one.
     fn key_holders(&self, group: GroupId) -> BTreeSet<u64> {
         let directory = self.router.directory();
-        let holders = directory.shard(group).into_iter().flat_map(|shard| shard.holders.iter().copied());
+        let holders =
+            directory.shard_entry(group).into_iter().flat_map(|shard| shard.holders.iter().copied());
         holders.chain(self.shard_voters(group)).collect()
     }
 
@@ -94,7 +99,7 @@ impl NodeContext {
             None => self
                 .router
                 .directory()
-                .shard(group)
+                .shard_entry(group)
                 .into_iter()
                 .flat_map(|shard| shard.holders.clone())
                 .collect(),
@@ -170,13 +175,13 @@ impl NodeContext {
             {
                 let Ok((node, keys)) = result else { continue };
                 responded.insert(node);
-                found.extend(keys.into_iter().filter(|key| wanted.remove(&key.reference())));
+                found.extend(keys.into_iter().filter(|key| wanted.remove(&key.key_ref())));
             }
         }
         if !wanted.is_empty() {
             let (dir, missing) = (self.customers.keys_dir.clone(), wanted.clone());
             let archived = run_blocking(move || Ok(key_archive::read_from_source(&dir, &missing))).await?;
-            found.extend(archived.into_iter().filter(|key| wanted.remove(&key.reference())));
+            found.extend(archived.into_iter().filter(|key| wanted.remove(&key.key_ref())));
         }
         if !found.is_empty() {
             self.store_keys(found.clone()).await?;
@@ -203,7 +208,7 @@ impl NodeContext {
         ids: &[CustomerRecordId],
     ) -> Result<BTreeMap<CustomerRecordId, SealedEntry>, ServeError> {
         let wanted: Vec<KeyRef> =
-            ids.iter().filter_map(|id| Some(KeyRef::of(*id, records.live(*id)?))).collect();
+            ids.iter().filter_map(|id| Some(KeyRef::for_record(*id, records.live_record(*id)?))).collect();
         if wanted.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -215,7 +220,7 @@ impl NodeContext {
         }
         Ok(keys
             .iter()
-            .filter_map(|key| Some((key.record, key.combine_with_record(records.live(key.record)?))))
+            .filter_map(|key| Some((key.record, key.combine_with_record(records.live_record(key.record)?))))
             .collect())
     }
 
@@ -245,7 +250,7 @@ impl ShardRouter {
         voters: Vec<u64>,
     ) -> BoxFuture<'static, Result<(), ServeError>> {
         let context =
-            self.recent_activity().context().filter(|_| replicates_customer_records(&self.directory()));
+            self.recent_activity().node_context().filter(|_| replicates_customer_records(&self.directory()));
         async move {
             match context {
                 Some(context) => context.check_new_voters_have_keys(group, voters).await,

@@ -30,7 +30,7 @@ pub(super) struct KeyRef {
 }
 
 impl KeyRef {
-    pub(super) fn of(id: CustomerRecordId, record: &StoredRecord) -> Self {
+    pub(super) fn for_record(id: CustomerRecordId, record: &StoredRecord) -> Self {
         Self { record: id, key_id: record.key_id }
     }
 }
@@ -55,7 +55,7 @@ impl StoredKey {
         Sha256::digest(self.key).first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
     }
 
-    pub(super) fn reference(&self) -> KeyRef {
+    pub(super) fn key_ref(&self) -> KeyRef {
         KeyRef { record: self.record, key_id: self.id() }
     }
 
@@ -116,8 +116,8 @@ impl KeyRing {
         for row in bytes.chunks(KEY_ROW_BYTES) {
             let offset = ring.end;
             ring.end += KEY_ROW_BYTES as u64;
-            match StoredKey::decode(row).filter(|key| ring.get(key.reference()).is_none()) {
-                Some(key) => ring.index(offset, key),
+            match StoredKey::decode(row).filter(|key| ring.get(key.key_ref()).is_none()) {
+                Some(key) => ring.add_to_index(offset, key),
                 None if row.iter().all(|byte| *byte == 0) => ring.free_offsets.push(offset),
                 None => unusable.push(offset),
             }
@@ -126,8 +126,8 @@ impl KeyRing {
         Ok(ring)
     }
 
-    fn index(&mut self, offset: u64, key: StoredKey) {
-        self.slots.entry(key.record.slot()).or_default().insert(key.reference(), (offset, key));
+    fn add_to_index(&mut self, offset: u64, key: StoredKey) {
+        self.slots.entry(key.record.slot()).or_default().insert(key.key_ref(), (offset, key));
         self.changed.insert(key.record.slot());
     }
 
@@ -141,12 +141,12 @@ impl KeyRing {
             .open(self.dir.join(KEY_RING_FILE_NAME))
     }
 
-    fn row(&self, reference: KeyRef) -> Option<(u64, StoredKey)> {
+    fn offset_and_key(&self, reference: KeyRef) -> Option<(u64, StoredKey)> {
         self.slots.get(&reference.record.slot())?.get(&reference).copied()
     }
 
     pub(super) fn get(&self, reference: KeyRef) -> Option<StoredKey> {
-        self.row(reference).map(|(_, key)| key)
+        self.offset_and_key(reference).map(|(_, key)| key)
     }
 
     /// Returns the slots that have keys.
@@ -154,14 +154,16 @@ impl KeyRing {
         self.slots.keys().copied()
     }
 
-    pub(super) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = StoredKey> {
+    pub(super) fn keys_in_slot(&self, slot: Slot) -> impl Iterator<Item = StoredKey> {
         self.slots.get(&slot).into_iter().flat_map(BTreeMap::values).map(|(_, key)| *key)
     }
 
     /// Returns the keys that the live records of a slot need and this node lacks.
     pub(super) fn missing_keys(&self, records: &CustomerRecords, slot: Slot) -> Vec<KeyRef> {
-        let live = records.in_slot(slot).filter(|(_, record)| !record.is_erased());
-        live.map(|(id, record)| KeyRef::of(id, record)).filter(|key| self.get(*key).is_none()).collect()
+        let live = records.records_in_slot(slot).filter(|(_, record)| !record.is_erased());
+        live.map(|(id, record)| KeyRef::for_record(id, record))
+            .filter(|key| self.get(*key).is_none())
+            .collect()
     }
 
     /// Destroys the obsolete keys of these slots, and returns the slots that lack keys.
@@ -176,10 +178,10 @@ impl KeyRing {
         let (mut with_unused_keys, mut incomplete) = (BTreeSet::new(), BTreeSet::new());
         for slot in slots {
             let mut keys = self.slots.get(&slot).into_iter().flat_map(BTreeMap::keys).peekable();
-            for (id, record) in records.in_slot(slot) {
+            for (id, record) in records.records_in_slot(slot) {
                 let mut lacks_key = !record.is_erased();
                 while let Some(key) = keys.next_if(|key| key.record <= id) {
-                    if !record.is_erased() && *key == KeyRef::of(id, record) {
+                    if !record.is_erased() && *key == KeyRef::for_record(id, record) {
                         lacks_key = false;
                     } else if key.record == id {
                         with_unused_keys.insert(slot);
@@ -188,7 +190,7 @@ impl KeyRing {
                 incomplete.extend(lacks_key.then_some(slot));
             }
         }
-        self.destroy(with_unused_keys, |key| key.is_obsolete(records))?;
+        self.destroy_matching_keys(with_unused_keys, |key| key.is_obsolete(records))?;
         Ok(incomplete)
     }
 
@@ -198,17 +200,17 @@ impl KeyRing {
 
     /// Stores keys durably. Of two versions of one key, the later is kept.
     pub(super) fn insert(&mut self, mut keys: Vec<StoredKey>) -> io::Result<()> {
-        keys.retain(|key| self.get(key.reference()).is_none_or(|known| known.version < key.version));
+        keys.retain(|key| self.get(key.key_ref()).is_none_or(|known| known.version < key.version));
         if keys.is_empty() {
             return Ok(());
         }
         let (file, is_new) = (self.open()?, self.end == 0);
         for key in keys {
-            let known = self.row(key.reference()).map(|(offset, _)| offset);
+            let known = self.offset_and_key(key.key_ref()).map(|(offset, _)| offset);
             let offset = known.or_else(|| self.free_offsets.pop()).unwrap_or(self.end);
             file.write_all_at(&key.encode(), offset)?;
             self.end = self.end.max(offset + KEY_ROW_BYTES as u64);
-            self.index(offset, key);
+            self.add_to_index(offset, key);
         }
         file.sync_data()?;
         if is_new {
@@ -220,7 +222,7 @@ impl KeyRing {
     }
 
     /// Destroys the keys in these slots that match a predicate.
-    pub(super) fn destroy(
+    pub(super) fn destroy_matching_keys(
         &mut self,
         slots: impl IntoIterator<Item = Slot>,
         matches: impl Fn(&StoredKey) -> bool,

@@ -73,8 +73,10 @@ impl KeySyncBacklog {
             return Ok(());
         }
         let (records, slots) = (self.seen.clone(), self.unchecked.clone());
-        let incomplete =
-            context.customers.with_keys(move |ring| ring.destroy_obsolete_keys(&records, slots)).await?;
+        let incomplete = context
+            .customers
+            .run_with_key_ring(move |ring| ring.destroy_obsolete_keys(&records, slots))
+            .await?;
         self.unchecked.clear();
         if !incomplete.is_empty() {
             (self.next_fetch, self.fetch_delay) = (None, Duration::ZERO);
@@ -92,13 +94,13 @@ impl KeySyncBacklog {
         let slots: Vec<Slot> = self.incomplete.iter().copied().collect();
         for chunk in slots.chunks(SLOTS_PER_KEY_FETCH) {
             let (records, slots) = (self.seen.clone(), chunk.to_vec());
-            let listing = context.customers.with_keys(move |ring| {
+            let listing = context.customers.run_with_key_ring(move |ring| {
                 Ok(slots.iter().flat_map(|slot| ring.missing_keys(&records, *slot)).collect())
             });
             let mut missing: BTreeSet<KeyRef> = listing.await?;
             let wanted: Vec<KeyRef> = missing.iter().copied().collect();
             for key in context.fetch_keys(group, wanted).await? {
-                missing.remove(&key.reference());
+                missing.remove(&key.key_ref());
             }
             self.incomplete.retain(|slot| chunk.binary_search(slot).is_err());
             self.incomplete.extend(missing.iter().map(|key| key.record.slot()));
@@ -121,11 +123,11 @@ impl KeySyncBacklog {
         let records = context.leader_view(group).await?.records;
         let files: BTreeSet<u16> =
             if checks_all { (0..KEY_FILES_PER_SHARD).collect() } else { self.unarchived.clone() };
-        let listing = context.customers.with_keys(move |ring| {
+        let listing = context.customers.run_with_key_ring(move |ring| {
             let mut keys: BTreeMap<u16, Vec<StoredKey>> =
                 files.iter().map(|file| (*file, Vec::new())).collect();
             for slot in ring.slots() {
-                keys.entry(key_file_number(slot)).and_modify(|keys| keys.extend(ring.in_slot(slot)));
+                keys.entry(key_file_number(slot)).and_modify(|keys| keys.extend(ring.keys_in_slot(slot)));
             }
             Ok(keys)
         });
@@ -137,10 +139,10 @@ impl KeySyncBacklog {
                 archive.remove_drafts()?;
             }
             if is_first_check && fen_objects::archive_keys()?.is_some() {
-                archive.rewrite()?;
+                archive.reencrypt_files()?;
             }
             let is_needed = |key: &StoredKey| {
-                directory.shard_of(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
+                directory.shard_of_slot(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
             };
             keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
         });
@@ -187,7 +189,7 @@ async fn run_round(
         let keys_dir = context.customers.keys_dir.clone();
         run_blocking(move || source.write(&keys_dir)).await?;
     }
-    let changed = context.customers.with_keys(|ring| Ok(ring.take_changed())).await?;
+    let changed = context.customers.run_with_key_ring(|ring| Ok(ring.take_changed())).await?;
     let groups: Vec<GroupId> =
         context.router.proposers().iter().map(|proposer| proposer.group().id()).collect();
     replicas.retain(|group, _| groups.contains(group));
@@ -197,7 +199,7 @@ async fn run_round(
         // A shard that a split is creating has no slots in the directory yet.
         let is_new = directory.slot_count(group) == 0;
         sync.unchecked
-            .extend(changed.iter().filter(|slot| is_new || directory.shard_of(**slot) == Some(group)));
+            .extend(changed.iter().filter(|slot| is_new || directory.shard_of_slot(**slot) == Some(group)));
     }
     let mut rounds = Vec::new();
     for (group, sync) in replicas {
@@ -208,7 +210,7 @@ async fn run_round(
 
 /// Passes the keys of shards that this node does not hold to their replicas, then destroys them here.
 async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
-    let slots: Vec<Slot> = context.customers.with_keys(|ring| Ok(ring.slots().collect())).await?;
+    let slots: Vec<Slot> = context.customers.run_with_key_ring(|ring| Ok(ring.slots().collect())).await?;
     if foreign_slots(context, &slots).is_empty() {
         return Ok(());
     }
@@ -225,7 +227,7 @@ async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
 fn foreign_slots(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u32, Vec<Slot>> {
     let (directory, mut foreign) = (context.router.directory(), BTreeMap::<u32, Vec<Slot>>::new());
     for slot in slots.iter().filter(|_| directory.shard_split.is_none()) {
-        let shard = directory.shard_of(*slot).and_then(|group| directory.shard(group));
+        let shard = directory.shard_of_slot(*slot).and_then(|group| directory.shard_entry(group));
         if let Some(shard) = shard.filter(|shard| !shard.holders.contains(&context.node.0))
             && context.router.proposer(GroupId(shard.group)).is_none()
         {
@@ -239,9 +241,12 @@ async fn hand_over_slots(context: &Arc<NodeContext>, group: u32, slots: Vec<Slot
     let listed = slots.clone();
     let listing = context
         .customers
-        .with_keys(move |ring| Ok(listed.iter().flat_map(|slot| ring.in_slot(*slot)).collect()));
+        .run_with_key_ring(move |ring| Ok(listed.iter().flat_map(|slot| ring.keys_in_slot(*slot)).collect()));
     let keys: Vec<StoredKey> = listing.await?;
     context.replicate_keys(GroupId(group), &keys).await?;
-    let sent: BTreeSet<KeyRef> = keys.iter().map(StoredKey::reference).collect();
-    context.customers.with_keys(move |ring| ring.destroy(slots, |key| sent.contains(&key.reference()))).await
+    let sent: BTreeSet<KeyRef> = keys.iter().map(StoredKey::key_ref).collect();
+    context
+        .customers
+        .run_with_key_ring(move |ring| ring.destroy_matching_keys(slots, |key| sent.contains(&key.key_ref())))
+        .await
 }

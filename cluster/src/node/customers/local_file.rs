@@ -11,7 +11,7 @@ use crate::node::NodeContext;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use fen_customers::{BUCKETS, CustomerStore, EntryKind, SealedEntry};
+use fen_customers::{CustomerStore, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use fen_net::NodeId;
 use futures_util::future::join_all;
 use std::fs::{self, File, OpenOptions};
@@ -104,17 +104,17 @@ fn encode_customer_chunks(customers: &[SealedEntry]) -> Vec<Bytes> {
 fn handle_request(store: &CustomerStore, request: &CustomerSyncRequest) -> io::Result<Bytes> {
     Ok(match request {
         CustomerSyncRequest::Put(customers) => {
-            store.put(SealedEntry::decode_all(customers)?)?;
+            store.store_if_newer(SealedEntry::decode_all(customers)?)?;
             Bytes::new()
         }
-        CustomerSyncRequest::Digests => encode_u64s(store.digests()?),
+        CustomerSyncRequest::Digests => encode_u64s(store.bucket_digests()?),
         CustomerSyncRequest::Versions(bucket) => {
-            let versions = store.versions(usize::try_from(*bucket).unwrap_or(BUCKETS))?;
+            let versions = store.bucket_versions(usize::try_from(*bucket).unwrap_or(TOTAL_BUCKET_COUNT))?;
             encode_u64s(versions.into_iter().flat_map(|(customer, version)| [customer, version]))
         }
         CustomerSyncRequest::Read(kind, customers) => {
             let mut bytes = Vec::new();
-            store.sealed(*kind, customers)?.iter().for_each(|customer| customer.encode(&mut bytes));
+            store.sealed_entries(*kind, customers)?.iter().for_each(|customer| customer.encode(&mut bytes));
             bytes.into()
         }
     })
@@ -141,13 +141,13 @@ impl LocalCustomerFile {
     fn reload(&self) -> io::Result<Vec<u64>> {
         let mut store = self.store.write().unwrap_or_else(PoisonError::into_inner);
         *store = CustomerStore::new(&self.dir, self.node);
-        store.digests()
+        store.bucket_digests()
     }
 
     /// Overwrites the keys and removes the file, if it still has these digests.
-    fn destroy(&self, digests: &[u64]) -> io::Result<()> {
+    fn destroy_if_unchanged(&self, digests: &[u64]) -> io::Result<()> {
         let mut store = self.store.write().unwrap_or_else(PoisonError::into_inner);
-        if CustomerStore::new(&self.dir, self.node).digests()? != digests {
+        if CustomerStore::new(&self.dir, self.node).bucket_digests()? != digests {
             return Err(io::Error::other("it changed during the import"));
         }
         *store = CustomerStore::new(&self.dir, self.node);
@@ -192,7 +192,7 @@ impl NodeContext {
     /// Destroys this node's customer file, unless it no longer has these digests.
     pub(super) async fn destroy_local_file(&self, digests: Vec<u64>) -> Result<(), ServeError> {
         let file = self.customers.local_file.clone();
-        run_blocking(move || file.destroy(&digests)).await
+        run_blocking(move || file.destroy_if_unchanged(&digests)).await
     }
 
     /// Serves a peer's request.
@@ -221,15 +221,17 @@ impl NodeContext {
         customers: Vec<SealedEntry>,
     ) -> Result<Vec<String>, ServeError> {
         let chunks = encode_customer_chunks(&customers);
-        self.with_local_file(move |store| store.put(customers)).await?;
+        self.with_local_file(move |store| store.store_if_newer(customers)).await?;
         let directory = self.router.directory();
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node.0);
         let sends = others.map(|(node, entry)| {
             let (peer, chunks) = ((NodeId(*node), entry.peer_address.as_str()), &chunks);
             async move {
                 for chunk in chunks {
-                    if let Err(error) =
-                        self.router.exchange(peer, &CustomerSyncRequest::Put(chunk.clone())).await
+                    if let Err(error) = self
+                        .router
+                        .send_customer_sync_request(peer, &CustomerSyncRequest::Put(chunk.clone()))
+                        .await
                     {
                         return Some(format!("{}: {error}", peer.0));
                     }
@@ -242,7 +244,7 @@ impl NodeContext {
 }
 
 impl ShardRouter {
-    async fn exchange(
+    async fn send_customer_sync_request(
         &self,
         (node, address): (NodeId, &str),
         request: &CustomerSyncRequest,
@@ -265,21 +267,26 @@ pub(super) async fn sync_customer_file(context: &NodeContext) {
 
 /// Fetches newer entries from one peer.
 async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(), ServeError> {
-    let remote = decode_u64s(&context.router.exchange(peer, &CustomerSyncRequest::Digests).await?);
-    let local = context.with_local_file(CustomerStore::digests).await?;
+    let remote =
+        decode_u64s(&context.router.send_customer_sync_request(peer, &CustomerSyncRequest::Digests).await?);
+    let local = context.with_local_file(CustomerStore::bucket_digests).await?;
     let differing = remote.iter().zip(&local).enumerate().filter(|(_, (remote, local))| remote != local);
     for bucket in differing.map(|(bucket, _)| bucket) {
         let request = CustomerSyncRequest::Versions(u32::try_from(bucket).unwrap_or(u32::MAX));
-        let remote = decode_u64s(&context.router.exchange(peer, &request).await?);
+        let remote = decode_u64s(&context.router.send_customer_sync_request(peer, &request).await?);
         let local: std::collections::HashMap<u64, u64> =
-            context.with_local_file(move |store| store.versions(bucket)).await?.into_iter().collect();
-        let kind = CustomerStore::kind_of(bucket);
+            context.with_local_file(move |store| store.bucket_versions(bucket)).await?.into_iter().collect();
+        let kind = CustomerStore::bucket_kind(bucket);
         let is_newer = |pair: &&[u64]| local.get(&pair[0]).is_none_or(|known| *known < pair[1]);
         let newer: Vec<u64> = remote.chunks_exact(2).filter(is_newer).map(|pair| pair[0]).collect();
         for batch in newer.chunks(READ_BATCH_MAX) {
-            let customers =
-                context.router.exchange(peer, &CustomerSyncRequest::Read(kind, batch.to_vec())).await?;
-            context.with_local_file(move |store| store.put(SealedEntry::decode_all(&customers)?)).await?;
+            let customers = context
+                .router
+                .send_customer_sync_request(peer, &CustomerSyncRequest::Read(kind, batch.to_vec()))
+                .await?;
+            context
+                .with_local_file(move |store| store.store_if_newer(SealedEntry::decode_all(&customers)?))
+                .await?;
         }
     }
     Ok(())

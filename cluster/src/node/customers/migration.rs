@@ -16,9 +16,9 @@ use super::replicates_customer_records;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
 use fen_customers::{
-    BUCKETS, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKind, SealedEntry,
+    CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT,
 };
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -34,16 +34,17 @@ const LOCAL_FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const IMPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of the local file's buckets that are read at a time. All customers precede all payment texts.
 const BUCKETS_PER_STEP: usize = 512;
-const _: () = assert!((BUCKETS / 2).is_multiple_of(BUCKETS_PER_STEP), "a step has entries of one kind");
+const _: () =
+    assert!((TOTAL_BUCKET_COUNT / 2).is_multiple_of(BUCKETS_PER_STEP), "a step has entries of one kind");
 /// The approximate size of an entry without its content, in a message or a command.
 const ENTRY_OVERHEAD_BYTES: usize = 64;
 
 /// Returns the record that an entry belongs to. A corrupt entry has none, and neither has an erased payment text,
 /// which the erasure of its payer covers.
-fn record_of(entry: &SealedEntry) -> Option<CustomerRecordId> {
+fn record_id_of_entry(entry: &SealedEntry) -> Option<CustomerRecordId> {
     let details = entry.clone().open().ok()?;
     Some(match entry.kind {
-        EntryKind::Customer => CustomerRecordId::details(entry.number),
+        EntryKind::Customer => CustomerRecordId::for_customer_details(entry.number),
         EntryKind::Payment => CustomerRecordId {
             customer: details.get(DetailField::Name).parse().ok()?,
             payment: Some(entry.number),
@@ -57,24 +58,25 @@ fn plan_import(
     id: CustomerRecordId,
     entry: &SealedEntry,
 ) {
-    let erased_version =
-        records.get(CustomerRecordId::details(id.customer)).map_or(0, |record| record.erased_version);
+    let erased_version = records
+        .get(CustomerRecordId::for_customer_details(id.customer))
+        .map_or(0, |record| record.erased_version);
     if entry.version <= erased_version {
         return;
     }
     if entry.is_erased() {
-        if records.live(id).is_none_or(|record| record.key_version < entry.version) {
-            plan.erase(records, id.customer, entry.version);
+        if records.live_record(id).is_none_or(|record| record.key_version < entry.version) {
+            plan.erase_customer(records, id.customer, entry.version);
         }
         return;
     }
     // A restored cluster has the record, but not its key.
-    if let Some(record) = records.live(id) {
+    if let Some(record) = records.live_record(id) {
         let key = StoredKey { record: id, version: record.key_version, key: entry.key() };
         plan.keys.extend((key.id() == record.key_id).then_some(key));
     }
-    if entry.version > records.version(id) {
-        plan.put(records, id, entry);
+    if entry.version > records.record_version(id) {
+        plan.replace_record(records, id, entry);
     }
 }
 
@@ -86,8 +88,9 @@ fn read_step(
 ) -> std::io::Result<BTreeMap<u32, Vec<Vec<SealedEntry>>>> {
     let (mut chunks, mut sizes) = (BTreeMap::<u32, Vec<Vec<SealedEntry>>>::new(), BTreeMap::new());
     for bucket in first_bucket..first_bucket + BUCKETS_PER_STEP {
-        for entry in store.bucket(bucket)? {
-            let Some(group) = record_of(&entry).and_then(|id| directory.shard_of(id.slot())) else {
+        for entry in store.bucket_entries(bucket)? {
+            let Some(group) = record_id_of_entry(&entry).and_then(|id| directory.shard_of_slot(id.slot()))
+            else {
                 continue;
             };
             let (chunks, size) =
@@ -133,7 +136,7 @@ impl NodeContext {
         } else {
             self.router.directory()
         };
-        for first_bucket in (0..BUCKETS).step_by(BUCKETS_PER_STEP) {
+        for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
             let directory = directory.clone();
             let mut chunks =
                 self.with_local_file(move |store| read_step(store, &directory, first_bucket)).await?;
@@ -155,8 +158,8 @@ impl NodeContext {
         let (view, mut plan) = (self.leader_view(group).await?, CustomerWritePlan::default());
         plan.command.id = Uuid::new_v4().as_u128();
         for entry in entries {
-            let Some(id) = record_of(entry) else { continue };
-            if !view.serves(id.slot()) {
+            let Some(id) = record_id_of_entry(entry) else { continue };
+            if !view.serves_slot(id.slot()) {
                 return Err(ServeError::Busy);
             }
             plan_import(&mut plan, &view.records, id, entry);
@@ -172,7 +175,7 @@ impl NodeContext {
     ) -> Result<CustomerReply, ServeError> {
         let directory = self.router.directory();
         let querying = self.with_local_file(move |store| {
-            let is_here = |customer: u64| directory.shard_of(slot_of(customer)) == Some(group);
+            let is_here = |customer: u64| directory.shard_of_slot(slot_of_customer(customer)) == Some(group);
             let mut reply = store.query(&request)?;
             if let CustomerReply::Found(found) = &mut reply {
                 found.retain(|found| is_here(found.customer));
@@ -180,8 +183,8 @@ impl NodeContext {
             if let (CustomerRequest::Purposes(payments), CustomerReply::Names(texts)) = (&request, &mut reply)
             {
                 for (payment, text) in payments.iter().zip(texts) {
-                    let entry = store.sealed(EntryKind::Payment, &[*payment])?.pop();
-                    if !entry.as_ref().and_then(record_of).is_some_and(|id| is_here(id.customer)) {
+                    let entry = store.sealed_entries(EntryKind::Payment, &[*payment])?.pop();
+                    if !entry.as_ref().and_then(record_id_of_entry).is_some_and(|id| is_here(id.customer)) {
                         *text = None;
                     }
                 }
@@ -205,7 +208,7 @@ impl NodeContext {
         }
         join_all(migrations).await.into_iter().collect::<Result<(), _>>()?;
         let digests = self.reload_local_file().await?;
-        for first_bucket in (0..BUCKETS).step_by(BUCKETS_PER_STEP) {
+        for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
             let directory = directory.clone();
             let step = self.with_local_file(move |store| read_step(store, &directory, first_bucket)).await?;
             for (group, chunks) in step {

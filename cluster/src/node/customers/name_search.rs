@@ -54,8 +54,10 @@ impl CustomerNameIndex {
             && self.retried_at.is_none_or(|time| time.elapsed() > MISSING_KEY_RETRY_DELAY)
         {
             self.retried_at = Some(Instant::now());
-            let ids = self.without_key.iter().map(|customer| CustomerRecordId::details(*customer));
-            let wanted = ids.filter_map(|id| Some(KeyRef::of(id, records.live(id)?))).collect();
+            let ids =
+                self.without_key.iter().map(|customer| CustomerRecordId::for_customer_details(*customer));
+            let wanted =
+                ids.filter_map(|id| Some(KeyRef::for_record(id, records.live_record(id)?))).collect();
             let arrived = context.local_keys(wanted).await?;
             self.pending.extend(arrived.iter().map(|key| key.record.customer));
         }
@@ -65,14 +67,14 @@ impl CustomerNameIndex {
                 .iter()
                 .copied()
                 .take(CUSTOMERS_PER_DECRYPT_BATCH)
-                .map(CustomerRecordId::details)
+                .map(CustomerRecordId::for_customer_details)
                 .collect();
             let mut entries = context.sealed_entries(group, records, &ids).await?;
             let mut changes = Vec::new();
             for id in ids {
                 let entry = entries.remove(&id);
                 self.pending.remove(&id.customer);
-                if entry.is_none() && records.live(id).is_some() {
+                if entry.is_none() && records.live_record(id).is_some() {
                     self.without_key.insert(id.customer);
                 } else {
                     self.without_key.remove(&id.customer);
@@ -122,8 +124,12 @@ impl NodeContext {
         let state = self.customers.leader_state(group);
         let mut index = state.index.lock().await;
         index.refresh(self, group, records).await?;
-        let ids: Vec<CustomerRecordId> =
-            index.names.candidates(text, limit).into_iter().map(CustomerRecordId::details).collect();
+        let ids: Vec<CustomerRecordId> = index
+            .names
+            .candidates(text, limit)
+            .into_iter()
+            .map(CustomerRecordId::for_customer_details)
+            .collect();
         drop(index);
         let candidates = self.read_records(group, records, &ids).await?.into_iter();
         let candidates = candidates.map(|(id, details)| FoundCustomer { customer: id.customer, details });

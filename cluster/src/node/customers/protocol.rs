@@ -52,10 +52,10 @@ pub(super) fn encode(message: &impl Serialize) -> Bytes {
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ServeError> {
     let message =
         bytes.strip_prefix(&[CUSTOMER_MESSAGE_TAG]).and_then(|json| serde_json::from_slice(json).ok());
-    message.ok_or_else(malformed)
+    message.ok_or_else(malformed_message_error)
 }
 
-pub(super) fn malformed() -> ServeError {
+pub(super) fn malformed_message_error() -> ServeError {
     ServeError::Rejected("malformed message about customer records".to_owned())
 }
 
@@ -68,6 +68,6 @@ pub(super) fn encode_entries(entries: &[SealedEntry]) -> String {
 }
 
 pub(super) fn decode_entries(text: &str) -> Result<Vec<SealedEntry>, ServeError> {
-    let bytes = BASE64.decode(text.as_bytes()).map_err(|_| malformed())?;
-    SealedEntry::decode_all(&bytes).map_err(|_| malformed())
+    let bytes = BASE64.decode(text.as_bytes()).map_err(|_| malformed_message_error())?;
+    SealedEntry::decode_all(&bytes).map_err(|_| malformed_message_error())
 }

@@ -5,7 +5,7 @@ use super::run_blocking;
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::shard::books::CustomerView;
-use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, all_slots, slot_of};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, all_slots, slot_of_customer};
 use bytes::Bytes;
 use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, EntryPage, SealedEntry};
 use fen_raft::GroupId;
@@ -15,12 +15,12 @@ use std::sync::Arc;
 /// Returns whether a shard serves what a query's sender expects. If not, a split is ending and the sender retries.
 fn serves_query(view: &CustomerView, request: &CustomerRequest, expected_slots: u32) -> bool {
     if let CustomerRequest::Names(customers) = request {
-        return customers.iter().all(|customer| view.serves(slot_of(*customer)));
+        return customers.iter().all(|customer| view.serves_slot(slot_of_customer(*customer)));
     }
     if let CustomerRequest::Read(customer) = request {
-        return view.serves(slot_of(*customer));
+        return view.serves_slot(slot_of_customer(*customer));
     }
-    let served = all_slots().iter().filter(|slot| view.serves(**slot)).count();
+    let served = all_slots().iter().filter(|slot| view.serves_slot(**slot)).count();
     // A shard that was never split has no record of its slots.
     served == all_slots().len() || u32::try_from(served) == Ok(expected_slots)
 }
@@ -72,29 +72,34 @@ impl NodeContext {
         let records = &view.records;
         match request {
             CustomerRequest::Names(customers) => {
-                let ids =
-                    customers.into_iter().map(|customer| Some(CustomerRecordId::details(customer))).collect();
+                let ids = customers
+                    .into_iter()
+                    .map(|customer| Some(CustomerRecordId::for_customer_details(customer)))
+                    .collect();
                 self.read_field(group, records, ids, DetailField::Name).await
             }
             CustomerRequest::Purposes(payments) => {
-                let text = |payment| records.text_of(payment).filter(|id| view.serves(id.slot()));
+                let text = |payment| {
+                    records.payment_text_record_id(payment).filter(|id| view.serves_slot(id.slot()))
+                };
                 let ids = payments.into_iter().map(text).collect();
                 self.read_field(group, records, ids, DetailField::OtherName).await
             }
             CustomerRequest::Read(customer) => {
-                let details =
-                    self.read_records(group, records, &[CustomerRecordId::details(customer)]).await?;
+                let details = self
+                    .read_records(group, records, &[CustomerRecordId::for_customer_details(customer)])
+                    .await?;
                 Ok(CustomerReply::Details(details.into_values().next()))
             }
             CustomerRequest::Find { text, limit } => {
                 let mut found = self.search_shard(group, records, (&text, limit)).await?;
-                found.retain(|found| view.serves(slot_of(found.customer)));
+                found.retain(|found| view.serves_slot(slot_of_customer(found.customer)));
                 Ok(CustomerReply::Found(found))
             }
             CustomerRequest::Change(_)
             | CustomerRequest::Erase(_)
             | CustomerRequest::Explain { .. }
-            | CustomerRequest::Copy(_) => Err(protocol::malformed()),
+            | CustomerRequest::Copy(_) => Err(protocol::malformed_message_error()),
         }
     }
 
@@ -136,11 +141,11 @@ impl NodeContext {
             view = self.leader_view(group).await?;
         }
         let (mut ids, mut bytes, mut next) = (Vec::new(), 0, from);
-        for slot in all_slots().get(from..to).ok_or_else(protocol::malformed)? {
-            if !view.serves(*slot) {
+        for slot in all_slots().get(from..to).ok_or_else(protocol::malformed_message_error)? {
+            if !view.serves_slot(*slot) {
                 return Err(ServeError::Busy);
             }
-            for (id, record) in view.records.in_slot(*slot) {
+            for (id, record) in view.records.records_in_slot(*slot) {
                 ids.push(id);
                 bytes += record.content.len();
             }

@@ -12,11 +12,11 @@ use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
-use crate::shard::customer_records::{all_slots, slot_of};
+use crate::shard::customer_records::{all_slots, slot_of_customer};
 use fen_book::home::Slot;
 use fen_customers::{
-    BUCKETS, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField,
-    EntryPage, SearchIndex, purpose,
+    CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryPage,
+    SearchIndex, TOTAL_BUCKET_COUNT, build_purpose_entry,
 };
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
@@ -37,9 +37,9 @@ const FIRST_SLOT_EXPORT_CURSOR: usize = 1 << 16;
 
 type FieldChanges = Vec<(u64, CustomerDetails)>;
 
-fn shard_of(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
+fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
     directory
-        .shard_of(slot)
+        .shard_of_slot(slot)
         .ok_or_else(|| ServeError::Unavailable("the cluster has no shards yet".to_owned()))
 }
 
@@ -79,7 +79,7 @@ impl NodeContext {
         deadline: Instant,
     ) -> Result<T, ServeError> {
         let request = PeerRequest::Customers(protocol::encode(request));
-        protocol::decode(&self.router.request(group, &request, deadline).await?.bytes)
+        protocol::decode(&self.router.request_from_leader(group, &request, deadline).await?.bytes)
     }
 
     /// Returns whether the shards hold the records. A node that has just started may not know of the upgrade yet,
@@ -109,7 +109,7 @@ impl NodeContext {
                 return self.with_local_file(move |store| store.query(&request)).await;
             }
             let now = self.router.clocks().now() / 1_000;
-            let entries = self.with_local_file(move |store| store.prepare(&request, now)).await?;
+            let entries = self.with_local_file(move |store| store.prepare_entries(&request, now)).await?;
             return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
         }
         let id = Uuid::new_v4().as_u128();
@@ -133,23 +133,23 @@ impl NodeContext {
     ) -> Result<CustomerReply, ServeError> {
         let directory = self.router.directory();
         if let CustomerRequest::Explain { payer, text, .. } = &request {
-            check_fields(&purpose(*payer, text))?;
+            check_fields(&build_purpose_entry(*payer, text))?;
         }
         match request {
             CustomerRequest::Read(customer) => {
                 self.query_customers_on(
                     &directory,
-                    shard_of(&directory, slot_of(customer))?,
+                    require_shard_of_slot(&directory, slot_of_customer(customer))?,
                     request,
                     deadline,
                 )
                 .await
             }
             CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
-                let group = shard_of(&directory, slot_of(customer))?;
+                let group = require_shard_of_slot(&directory, slot_of_customer(customer))?;
                 let request = CustomerLeaderRequest::Change { id, request };
                 let reply: Option<_> = self.request_customer_shard(group, &request, deadline).await?;
-                reply.ok_or_else(protocol::malformed)
+                reply.ok_or_else(protocol::malformed_message_error)
             }
             CustomerRequest::Names(customers) => {
                 self.read_names(&directory, &customers, deadline).await.map(CustomerReply::Names)
@@ -169,11 +169,12 @@ impl NodeContext {
                     return Ok(CustomerReply::Copied(String::new()));
                 };
                 let request = CustomerLeaderRequest::Export { from: bucket, to: bucket + 1 };
-                let page: EntryPage =
-                    self.request_customer_shard(shard_of(&directory, *slot)?, &request, deadline).await?;
+                let page: EntryPage = self
+                    .request_customer_shard(require_shard_of_slot(&directory, *slot)?, &request, deadline)
+                    .await?;
                 Ok(CustomerReply::Copied(page.entries))
             }
-            CustomerRequest::Change(_) => Err(protocol::malformed()),
+            CustomerRequest::Change(_) => Err(protocol::malformed_message_error()),
         }
     }
 
@@ -190,7 +191,7 @@ impl NodeContext {
 
     /// Returns whether so many of a shard's nodes have stopped responding that it cannot have a leader.
     fn is_known_down(&self, directory: &Directory, group: GroupId) -> bool {
-        directory.shard(group).is_some_and(|shard| {
+        directory.shard_entry(group).is_some_and(|shard| {
             let silent = shard.holders.iter().filter(|node| self.router.clocks().is_unresponsive(**node));
             silent.count() * 2 > shard.holders.len()
         })
@@ -204,7 +205,10 @@ impl NodeContext {
     ) -> Result<Vec<Option<String>>, ServeError> {
         let mut by_shard: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
         for customer in customers {
-            by_shard.entry(shard_of(directory, slot_of(*customer))?.0).or_default().push(*customer);
+            by_shard
+                .entry(require_shard_of_slot(directory, slot_of_customer(*customer))?.0)
+                .or_default()
+                .push(*customer);
         }
         let mut requests = Vec::new();
         for (shard, part) in &by_shard {
@@ -220,7 +224,7 @@ impl NodeContext {
         }
         let mut names = BTreeMap::new();
         for (reply, part) in try_join_all(requests).await?.into_iter().zip(by_shard.values()) {
-            let CustomerReply::Names(found) = reply else { return Err(protocol::malformed()) };
+            let CustomerReply::Names(found) = reply else { return Err(protocol::malformed_message_error()) };
             names.extend(part.iter().copied().zip(found));
         }
         Ok(customers.iter().map(|customer| names.get(customer).cloned().flatten()).collect())
@@ -278,7 +282,7 @@ impl NodeContext {
             .query_customers_everywhere(directory, &CustomerRequest::Purposes(payments), deadline)
             .await?;
         for reply in replies {
-            let CustomerReply::Names(found) = reply else { return Err(protocol::malformed()) };
+            let CustomerReply::Names(found) = reply else { return Err(protocol::malformed_message_error()) };
             for (text, found) in texts.iter_mut().zip(found) {
                 *text = text.take().or(found);
             }
@@ -297,7 +301,7 @@ impl NodeContext {
             self.query_customers_everywhere(directory, &request, deadline).await?;
         let mut candidates = Vec::new();
         for reply in replies {
-            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed()) };
+            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed_message_error()) };
             candidates.extend(found);
         }
         Ok(CustomerMatches { found: SearchIndex::best_matches(candidates, text, limit), missing_shards })
@@ -314,7 +318,7 @@ impl NodeContext {
             let reply = self
                 .with_local_file(move |store| store.query(&CustomerRequest::Find { text, limit }))
                 .await?;
-            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed()) };
+            let CustomerReply::Found(found) = reply else { return Err(protocol::malformed_message_error()) };
             return Ok(CustomerMatches { found, missing_shards: Vec::new() });
         }
         loop {
@@ -364,7 +368,10 @@ impl NodeContext {
         while !pending.is_empty() {
             let (directory, mut by_shard) = (self.router.directory(), BTreeMap::<u32, FieldChanges>::new());
             for change in std::mem::take(&mut pending) {
-                by_shard.entry(shard_of(&directory, slot_of(change.0))?.0).or_default().push(change);
+                by_shard
+                    .entry(require_shard_of_slot(&directory, slot_of_customer(change.0))?.0)
+                    .or_default()
+                    .push(change);
             }
             let mut requests = Vec::new();
             for (shard, part) in by_shard {
@@ -429,10 +436,10 @@ impl NodeContext {
         })?;
         loop {
             let directory = self.router.directory();
-            let group = shard_of(&directory, all_slots()[from])?;
+            let group = require_shard_of_slot(&directory, all_slots()[from])?;
             let count = all_slots()[from..]
                 .iter()
-                .take_while(|slot| directory.shard_of(**slot) == Some(group))
+                .take_while(|slot| directory.shard_of_slot(**slot) == Some(group))
                 .count();
             let request = CustomerLeaderRequest::Export { from, to: from + count };
             let result = self.request_customer_shard::<EntryPage>(group, &request, deadline).await;
@@ -450,11 +457,14 @@ impl NodeContext {
 
 fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPage> {
     let (mut entries, mut bytes, mut next) = (Vec::new(), 0, from);
-    while next < BUCKETS && bytes < MESSAGE_RECORDS_BYTES {
-        let bucket = store.bucket(next)?;
+    while next < TOTAL_BUCKET_COUNT && bytes < MESSAGE_RECORDS_BYTES {
+        let bucket = store.bucket_entries(next)?;
         bytes += bucket.iter().map(|entry| entry.content().len()).sum::<usize>();
         entries.extend(bucket);
         next += 1;
     }
-    Ok(EntryPage { entries: protocol::encode_entries(&entries), next: (next < BUCKETS).then_some(next) })
+    Ok(EntryPage {
+        entries: protocol::encode_entries(&entries),
+        next: (next < TOTAL_BUCKET_COUNT).then_some(next),
+    })
 }

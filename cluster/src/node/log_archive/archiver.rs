@@ -9,11 +9,11 @@
 //! the meantime, up to their limit.
 
 use super::boundaries::{EntryInfo, next_file_entry_count};
-use super::chain::digest;
+use super::chain::entry_digest;
 use super::continuity::{self, ArchiveContinuity, ArchiveEnd};
 use super::interval;
 use super::merging::merge_completed;
-use super::{ArchivePosition, LogArchiveCatalogue, group_dir, path_of, to_archive_entry};
+use super::{ArchivePosition, LogArchiveCatalogue, group_dir, range_file_path, to_archive_entry};
 use crate::clock::ProposalClock;
 use crate::config::ArchiveConfig;
 use crate::directory::{IDLE_ENTRY_TAG, idle_entry_batch};
@@ -103,7 +103,7 @@ fn first_seen(position: u64, previous: Option<(u64, Instant)>) -> (u64, Instant)
 
 /// The archiver of a node's logs. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Archiver {
+pub(crate) struct LogArchiver {
     disk: Arc<dyn Disk>,
     executor: Executor,
     cluster: u128,
@@ -117,7 +117,7 @@ pub(crate) struct Archiver {
     statuses: Arc<Mutex<BTreeMap<u32, ArchiveStatus>>>,
 }
 
-impl Archiver {
+impl LogArchiver {
     pub(crate) fn new(
         config: &ArchiveConfig,
         (disk, executor): (Arc<dyn Disk>, Executor),
@@ -130,7 +130,7 @@ impl Archiver {
     }
 
     /// Returns the archive status of each of this node's groups.
-    pub(crate) fn statuses(&self) -> BTreeMap<u32, ArchiveStatus> {
+    pub(crate) fn statuses_by_group(&self) -> BTreeMap<u32, ArchiveStatus> {
         self.statuses.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -174,7 +174,7 @@ impl Archiver {
         }
         let mut result = self.run_round(&mut state, group).await;
         if result.is_ok() && group.id() == GroupId::DIRECTORY {
-            result = self.probe(&mut state).await;
+            result = self.probe_storage(&mut state).await;
         }
         let error = result.err().unwrap_or_default();
         if error != state.status.error {
@@ -204,17 +204,17 @@ impl Archiver {
     }
 
     /// Reports a storage that lacks a guarantee as failing. The files are still written: an unreliable copy is better than none.
-    async fn probe(&self, state: &mut GroupArchiveState) -> Result<(), String> {
+    async fn probe_storage(&self, state: &mut GroupArchiveState) -> Result<(), String> {
         if let Some((at, result)) = &state.probed
             && (result.is_ok() || at.elapsed() < STORAGE_PROBE_INTERVAL)
         {
             return result.clone();
         }
         let (disk, location, writer) = (self.disk.clone(), self.directory.clone(), self.router.node().0);
-        let directory = group_dir(self.owner(GroupId::DIRECTORY));
+        let directory = group_dir(self.log_owner(GroupId::DIRECTORY));
         let probe = move || {
             Ok(fen_objects::check_mount(&location)
-                .and_then(|()| fen_objects::probe(&*disk, &directory, writer)))
+                .and_then(|()| fen_objects::probe_storage_guarantees(&*disk, &directory, writer)))
         };
         let result = self.run_blocking(probe).await?;
         state.probed = Some((Instant::now(), result.clone()));
@@ -286,9 +286,9 @@ impl Archiver {
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
     ) -> Result<(), String> {
-        let (disk, owner, next) = (self.disk.clone(), self.owner(group.id()), state.position.next);
+        let (disk, owner, next) = (self.disk.clone(), self.log_owner(group.id()), state.position.next);
         let end = self.run_blocking(move || ArchiveEnd::read(&*disk, owner, next)).await?;
-        match end.compare(group).await.map_err(|error| error.to_string())? {
+        match end.compare_with_log(group).await.map_err(|error| error.to_string())? {
             ArchiveContinuity::Same { previous } => {
                 if group.id() == GroupId::DIRECTORY {
                     let (disk, writer, window) =
@@ -322,13 +322,13 @@ impl Archiver {
         }
     }
 
-    fn owner(&self, group: GroupId) -> LogOwner {
+    fn log_owner(&self, group: GroupId) -> LogOwner {
         LogOwner { cluster: self.cluster, group: group.0 }
     }
 
     /// Reads the archive's position, which this or another node may have advanced.
     async fn refresh_position(&self, state: &mut GroupArchiveState, group: GroupId) -> Result<(), String> {
-        let (disk, owner, has_files) = (self.disk.clone(), self.owner(group), state.has_files);
+        let (disk, owner, has_files) = (self.disk.clone(), self.log_owner(group), state.has_files);
         let directory = self.directory.display().to_string();
         let read_position = move || {
             let disk_error = |source| ArchiveError::Io { file: directory, source };
@@ -369,7 +369,7 @@ impl Archiver {
         let mut pending: Vec<CommittedEntry> = Vec::new();
         let mut next = state.position.next;
         loop {
-            let chunk = group.committed(next).await.map_err(|error| error.to_string())?;
+            let chunk = group.read_committed_entries(next).await.map_err(|error| error.to_string())?;
             let Some(last) = chunk.last() else { break };
             next = last.position.index + 1;
             state.last_entry = Some(first_seen(last.position.index, state.last_entry));
@@ -379,7 +379,7 @@ impl Archiver {
                 next_file_entry_count(pending.iter().map(|entry| entry_info(id, entry)), self.window)
             {
                 let file: Vec<CommittedEntry> = pending.drain(..count).collect();
-                let last = file.last().map(digest);
+                let last = file.last().map(entry_digest);
                 let written = self.write_file(id, state.previous, file).await?;
                 state.previous = last;
                 state.position =
@@ -394,7 +394,7 @@ impl Archiver {
         if state.position != before {
             state.stalled_since = Some(Instant::now());
             let (disk, owner, writer, position) =
-                (self.disk.clone(), self.owner(id), self.router.node().0, state.position);
+                (self.disk.clone(), self.log_owner(id), self.router.node().0, state.position);
             self.run_blocking(move || position.write(&*disk, owner, writer)).await?;
         }
         Ok(())
@@ -442,17 +442,17 @@ impl Archiver {
         previous: Option<NonZeroU64>,
         entries: Vec<CommittedEntry>,
     ) -> Result<LogRange, String> {
-        let (disk, owner, writer) = (self.disk.clone(), self.owner(group), self.router.node().0);
+        let (disk, owner, writer) = (self.disk.clone(), self.log_owner(group), self.router.node().0);
         let write = move || {
-            let entries: Vec<files::Entry<'_>> =
+            let entries: Vec<files::ArchivedLogEntry<'_>> =
                 entries.iter().map(|entry| to_archive_entry(group, entry)).collect();
             let (range, bytes) = files::encode_after(owner, previous, &entries);
-            let path = path_of(owner, &range);
-            let bucket = group_dir(owner).join(files::directory_of(range.first));
+            let path = range_file_path(owner, &range);
+            let bucket = group_dir(owner).join(files::range_directory(range.first));
             let is_new_bucket = disk.list(&bucket).is_err();
             disk.create_dir(&bucket)
                 .map_err(|source| ArchiveError::Io { file: bucket.display().to_string(), source })?;
-            files::put(&*disk, &path, &bytes, writer)?;
+            files::write_file_atomically(&*disk, &path, &bytes, writer)?;
             // A failed merge is harmless: the entries are archived either way.
             if let Err(error) = merge_completed(&*disk, owner, &range, writer) {
                 tracing::warn!(group = group.0, fault = %error, "cannot merge log archive files");

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     /// Builds entries from index `first` on, given their timestamps and idle flags.
-    fn log(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryInfo> {
+    fn sample_log_entries(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryInfo> {
         let info = |(index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryInfo {
             index,
             timestamp: *timestamp,
@@ -85,22 +85,35 @@ mod tests {
     fn file_ends_with_its_window_and_idle_entries_complete_none() {
         let busy = |timestamp| (timestamp, false);
         let idle = |timestamp| (timestamp, true);
-        assert_eq!(complete_file_start_indexes(&log(1, &[busy(1), busy(9), busy(12), busy(13)])), [1]);
         assert_eq!(
-            complete_file_start_indexes(&log(1, &[busy(1), idle(11), idle(21), busy(35), idle(41)])),
+            complete_file_start_indexes(&sample_log_entries(1, &[busy(1), busy(9), busy(12), busy(13)])),
+            [1]
+        );
+        assert_eq!(
+            complete_file_start_indexes(&sample_log_entries(
+                1,
+                &[busy(1), idle(11), idle(21), busy(35), idle(41)]
+            )),
             [1, 2]
         );
-        assert_eq!(complete_file_start_indexes(&log(1, &[idle(1), idle(11), idle(21)])), [0; 0]);
+        assert_eq!(
+            complete_file_start_indexes(&sample_log_entries(1, &[idle(1), idle(11), idle(21)])),
+            [0; 0]
+        );
         // An entry without a timestamp, such as a new leader's first, does not end a file.
-        assert_eq!(complete_file_start_indexes(&log(1, &[busy(1), idle(0), busy(2), idle(11)])), [1]);
+        assert_eq!(
+            complete_file_start_indexes(&sample_log_entries(1, &[busy(1), idle(0), busy(2), idle(11)])),
+            [1]
+        );
     }
 
     #[test]
     fn boundaries_are_independent_of_the_start_index() {
         let timestamps: Vec<(u64, bool)> = (0..9_000).map(|index| (index / 7, index % 50 == 3)).collect();
-        let all = complete_file_start_indexes(&log(1, &timestamps));
+        let all = complete_file_start_indexes(&sample_log_entries(1, &timestamps));
         for skipped in [1, 5, 68, 69, 70, 71, 500, 4_094, 4_095, 4_096] {
-            let later = complete_file_start_indexes(&log(1 + skipped as u64, &timestamps[skipped..]));
+            let later =
+                complete_file_start_indexes(&sample_log_entries(1 + skipped as u64, &timestamps[skipped..]));
             let same = all.iter().filter(|first| later.contains(first)).count();
             assert!(later.len() - same <= 1, "only the first file differs: {skipped}");
         }

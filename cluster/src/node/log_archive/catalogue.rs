@@ -4,7 +4,7 @@
 //! exists. The catalogue lists the contents of full buckets, so a search by time reads one file instead of
 //! thousands of headers. It is only a cache: if it is missing or invalid, the buckets are scanned.
 
-use super::file_ops::{error_at, list, read_file, remove};
+use super::file_ops::{list_directory, read_file, remove, wrap_io_error};
 use super::group_dir;
 use fen_lookup::cold;
 use fen_store::disk::Disk;
@@ -12,7 +12,7 @@ use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 
-const VERSION: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 
 /// The position up to which a group's log is archived.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -41,20 +41,21 @@ impl ArchivePosition {
     /// Reads the last recorded position. Returns `None` if it is missing or invalid.
     pub(crate) fn read(disk: &dyn Disk, owner: LogOwner) -> Result<Option<Self>, ArchiveError> {
         let bytes = read_file(disk, &group_dir(owner).join("reached"))?;
-        let fields: Option<(u64, u64)> = bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum));
+        let fields: Option<(u64, u64)> =
+            bytes.and_then(|bytes| cold::decode_table(FORMAT_VERSION, &bytes, checksum));
         Ok(fields.map(|(next, time)| Self { next, time }))
     }
 
     /// Whether `time` is valid for a reader whose next entry is `next`. A record that is older than the reader's last file adds nothing,
     /// and may describe another history.
-    pub(crate) fn applies_at(self, next: u64, has_read_files: bool) -> bool {
+    pub(crate) fn is_valid_for_reader(self, next: u64, has_read_files: bool) -> bool {
         self.next == next || (self.next < next && !has_read_files)
     }
 
     /// Records the position for other nodes.
     pub(crate) fn write(self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
-        let bytes = cold::pack(VERSION, &(self.next, self.time), checksum);
-        files::put(disk, &group_dir(owner).join("reached"), &bytes, writer)
+        let bytes = cold::encode_table(FORMAT_VERSION, &(self.next, self.time), checksum);
+        files::write_file_atomically(disk, &group_dir(owner).join("reached"), &bytes, writer)
     }
 }
 
@@ -67,10 +68,10 @@ impl LogArchiveCatalogue {
         let directory = group_dir(owner);
         let stored = read_file(disk, &directory.join("catalogue"))?;
         let (open_bucket, full): FullBuckets =
-            stored.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum)).unwrap_or_default();
+            stored.and_then(|bytes| cold::decode_table(FORMAT_VERSION, &bytes, checksum)).unwrap_or_default();
         let to_range = |(first, last, time, bytes)| LogRange { first, last, time, bytes };
         let mut catalogue = Self { ranges: full.into_iter().map(to_range).collect(), corrupt: Vec::new() };
-        for bucket in buckets(disk, &directory)? {
+        for bucket in list_bucket_names(disk, &directory)? {
             if bucket.parse().is_ok_and(|number: u64| number >= open_bucket) {
                 catalogue.scan_bucket(disk, &directory.join(bucket), owner)?;
             }
@@ -80,7 +81,7 @@ impl LogArchiveCatalogue {
     }
 
     fn scan_bucket(&mut self, disk: &dyn Disk, bucket: &Path, owner: LogOwner) -> Result<(), ArchiveError> {
-        for name in disk.list(bucket).map_err(error_at(bucket))? {
+        for name in disk.list(bucket).map_err(wrap_io_error(bucket))? {
             let Some((first, last)) = LogRange::parse_name(&name) else { continue };
             let path = bucket.join(&name);
             match files::read_summary(disk, &path, owner) {
@@ -99,13 +100,19 @@ impl LogArchiveCatalogue {
     /// Writes the catalogue of the full buckets.
     pub(crate) fn write(&self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
         let directory = group_dir(owner);
-        let open_bucket = buckets(disk, &directory)?.iter().filter_map(|bucket| bucket.parse().ok()).max();
+        let open_bucket =
+            list_bucket_names(disk, &directory)?.iter().filter_map(|bucket| bucket.parse().ok()).max();
         let open_bucket: u64 = open_bucket.unwrap_or(0);
         let is_full = |range: &&LogRange| bucket_number(range.first) < open_bucket;
         let full = self.ranges.iter().filter(is_full);
         let full: FullBuckets =
             (open_bucket, full.map(|range| (range.first, range.last, range.time, range.bytes)).collect());
-        files::put(disk, &directory.join("catalogue"), &cold::pack(VERSION, &full, checksum), writer)
+        files::write_file_atomically(
+            disk,
+            &directory.join("catalogue"),
+            &cold::encode_table(FORMAT_VERSION, &full, checksum),
+            writer,
+        )
     }
 
     /// Returns all ranges.
@@ -149,26 +156,26 @@ impl LogArchiveCatalogue {
         // Update the catalogue first, so that it never lists a deleted file.
         self.write(disk, owner, writer)?;
         for range in old {
-            remove(disk, &path_of(owner, &range))?;
+            remove(disk, &range_file_path(owner, &range))?;
         }
         Ok(())
     }
 }
 
 /// Returns the path of a range's file in an archive.
-pub(crate) fn path_of(owner: LogOwner, range: &LogRange) -> PathBuf {
-    group_dir(owner).join(files::directory_of(range.first)).join(range.name())
+pub(crate) fn range_file_path(owner: LogOwner, range: &LogRange) -> PathBuf {
+    group_dir(owner).join(files::range_directory(range.first)).join(range.name())
 }
 
 fn bucket_number(first: u64) -> u64 {
-    files::directory_of(first).to_str().and_then(|name| name.parse().ok()).unwrap_or(0)
+    files::range_directory(first).to_str().and_then(|name| name.parse().ok()).unwrap_or(0)
 }
 
 /// The file that reaches furthest, according to file names alone.
 pub(super) fn last_file(disk: &dyn Disk, owner: LogOwner) -> Result<Option<LogRange>, ArchiveError> {
     let directory = group_dir(owner);
-    for bucket in buckets(disk, &directory)?.iter().rev() {
-        let names = list(disk, &directory.join(bucket))?;
+    for bucket in list_bucket_names(disk, &directory)?.iter().rev() {
+        let names = list_directory(disk, &directory.join(bucket))?;
         let ranges = names.iter().filter_map(|name| LogRange::parse_name(name));
         if let Some((first, last)) = ranges.max_by_key(|(first, last)| (*last, *first)) {
             return Ok(Some(LogRange { first, last, time: 0, bytes: 0 }));
@@ -178,8 +185,8 @@ pub(super) fn last_file(disk: &dyn Disk, owner: LogOwner) -> Result<Option<LogRa
 }
 
 /// Returns a group's bucket names in order.
-fn buckets(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
-    Ok(list(disk, directory)?.into_iter().filter(|name| name.parse::<u64>().is_ok()).collect())
+fn list_bucket_names(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
+    Ok(list_directory(disk, directory)?.into_iter().filter(|name| name.parse::<u64>().is_ok()).collect())
 }
 
 #[cfg(test)]
@@ -187,66 +194,76 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
+    const SAMPLE_LOG_OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
     fn write_range(disk: &MemoryDisk, first: u64, last: u64) {
-        let entry = |index| files::Entry { index, term: 1, kind: 2, timestamp: 0, time: index, body: b"x" };
-        let entries: Vec<files::Entry<'_>> = (first..=last).map(entry).collect();
-        let (range, bytes) = files::encode(OWNER, &entries);
-        let path = path_of(OWNER, &range);
+        let entry = |index| files::ArchivedLogEntry {
+            index,
+            term: 1,
+            kind: 2,
+            timestamp: 0,
+            time: index,
+            body: b"x",
+        };
+        let entries: Vec<files::ArchivedLogEntry<'_>> = (first..=last).map(entry).collect();
+        let (range, bytes) = files::encode(SAMPLE_LOG_OWNER, &entries);
+        let path = range_file_path(SAMPLE_LOG_OWNER, &range);
         disk.create_dir(path.parent().unwrap()).unwrap();
-        files::put(disk, &path, &bytes, 1).unwrap();
+        files::write_file_atomically(disk, &path, &bytes, 1).unwrap();
     }
 
-    fn chain(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
-        let catalogue = LogArchiveCatalogue::open(disk, OWNER).unwrap();
+    fn chained_ranges_from(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
+        let catalogue = LogArchiveCatalogue::open(disk, SAMPLE_LOG_OWNER).unwrap();
         catalogue.chain_from(first).iter().map(|range| (range.first, range.last)).collect()
     }
 
     #[test]
     fn chain_is_found_with_and_without_catalogue() {
         let disk = MemoryDisk::new();
-        assert!(chain(&disk, 0).is_empty());
+        assert!(chained_ranges_from(&disk, 0).is_empty());
         for (first, last) in [(1, 9), (5, 12), (10, 70_000), (70_001, 70_004), (70_010, 70_011)] {
             write_range(&disk, first, last);
         }
         let expected = [(1, 9), (10, 70_000), (70_001, 70_004)];
-        assert_eq!(chain(&disk, 1), expected);
-        assert_eq!(chain(&disk, 11), [(10, 70_000), (70_001, 70_004)]);
-        assert!(chain(&disk, 0).is_empty() && chain(&disk, 70_005).is_empty());
-        assert_eq!(chain(&disk, 70_010), [(70_010, 70_011)]);
+        assert_eq!(chained_ranges_from(&disk, 1), expected);
+        assert_eq!(chained_ranges_from(&disk, 11), [(10, 70_000), (70_001, 70_004)]);
+        assert!(chained_ranges_from(&disk, 0).is_empty() && chained_ranges_from(&disk, 70_005).is_empty());
+        assert_eq!(chained_ranges_from(&disk, 70_010), [(70_010, 70_011)]);
 
-        LogArchiveCatalogue::open(&disk, OWNER).unwrap().write(&disk, OWNER, 1).unwrap();
-        assert_eq!(chain(&disk, 1), expected);
-        let path = group_dir(OWNER).join("catalogue");
+        LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER)
+            .unwrap()
+            .write(&disk, SAMPLE_LOG_OWNER, 1)
+            .unwrap();
+        assert_eq!(chained_ranges_from(&disk, 1), expected);
+        let path = group_dir(SAMPLE_LOG_OWNER).join("catalogue");
         for offset in 0..disk.open(&path).unwrap().size().unwrap() {
-            assert!(disk.flip(&path, offset, 3));
-            assert_eq!(chain(&disk, 1), expected, "rebuilt after corrupting byte {offset}");
-            assert!(disk.flip(&path, offset, 3));
+            assert!(disk.flip_bit(&path, offset, 3));
+            assert_eq!(chained_ranges_from(&disk, 1), expected, "rebuilt after corrupting byte {offset}");
+            assert!(disk.flip_bit(&path, offset, 3));
         }
 
-        let mut catalogue = LogArchiveCatalogue::open(&disk, OWNER).unwrap();
-        catalogue.remove_before(&disk, OWNER, 13, 1).unwrap();
-        assert!(chain(&disk, 1).is_empty());
-        assert_eq!(chain(&disk, 13), expected[1..]);
+        let mut catalogue = LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER).unwrap();
+        catalogue.remove_before(&disk, SAMPLE_LOG_OWNER, 13, 1).unwrap();
+        assert!(chained_ranges_from(&disk, 1).is_empty());
+        assert_eq!(chained_ranges_from(&disk, 13), expected[1..]);
         disk.remove(&path).unwrap();
-        assert_eq!(chain(&disk, 13), expected[1..]);
+        assert_eq!(chained_ranges_from(&disk, 13), expected[1..]);
     }
 
     #[test]
     fn position_is_recorded_and_corrupt_file_is_reported() {
         let disk = MemoryDisk::new();
         write_range(&disk, 1, 9);
-        assert_eq!(ArchivePosition::read(&disk, OWNER).unwrap(), None);
+        assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), None);
         let position = ArchivePosition { next: 10, time: 99 };
-        position.write(&disk, OWNER, 1).unwrap();
-        assert_eq!(ArchivePosition::read(&disk, OWNER).unwrap(), Some(position));
-        assert!(disk.flip(&group_dir(OWNER).join("reached"), 6, 1));
-        assert_eq!(ArchivePosition::read(&disk, OWNER).unwrap(), None);
+        position.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
+        assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), Some(position));
+        assert!(disk.flip_bit(&group_dir(SAMPLE_LOG_OWNER).join("reached"), 6, 1));
+        assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), None);
 
-        let path = path_of(OWNER, &LogRange { first: 1, last: 9, time: 0, bytes: 0 });
-        assert!(disk.flip(&path, 30, 1));
-        let catalogue = LogArchiveCatalogue::open(&disk, OWNER).unwrap();
+        let path = range_file_path(SAMPLE_LOG_OWNER, &LogRange { first: 1, last: 9, time: 0, bytes: 0 });
+        assert!(disk.flip_bit(&path, 30, 1));
+        let catalogue = LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER).unwrap();
         assert!(
             catalogue.ranges().is_empty() && catalogue.corrupt[0].contains("header checksum does not match")
         );

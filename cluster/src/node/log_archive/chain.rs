@@ -31,7 +31,7 @@ pub(crate) struct ForkError {
 }
 
 /// Identifies an entry. It is stored in archive files, so it must never change.
-pub(super) fn digest(entry: &CommittedEntry) -> NonZeroU64 {
+pub(super) fn entry_digest(entry: &CommittedEntry) -> NonZeroU64 {
     let mut hasher = Sha256::new();
     for number in [entry.position.index, entry.position.term, entry.timestamp] {
         hasher.update(number.to_le_bytes());
@@ -63,7 +63,7 @@ pub(crate) struct VerifiedLogChain {
 
 impl VerifiedLogChain {
     /// Starts from a state that contains the log up to `index`, with no log time later than `latest`.
-    pub(crate) fn after(group: GroupId, index: u64, latest: u64) -> Self {
+    pub(crate) fn starting_after(group: GroupId, index: u64, latest: u64) -> Self {
         Self { base: Some(ChainStartState { group, index, latest }), tip: None }
     }
 
@@ -77,24 +77,26 @@ impl VerifiedLogChain {
         {
             return Err(ForkError { index: first.position.index });
         }
-        if let Some(entry) = file.entries.iter().find(|entry| self.contradicts(entry)) {
+        if let Some(entry) = file.entries.iter().find(|entry| self.has_conflicting_entry(entry)) {
             return Err(ForkError { index: entry.position.index });
         }
         if self.tip.is_none_or(|(tip, _)| tip.index < last.position.index) {
-            self.tip = Some((last.position, digest(last)));
+            self.tip = Some((last.position, entry_digest(last)));
         }
         Ok(())
     }
 
     /// Whether the reader already has another entry at this index.
-    fn contradicts(&self, entry: &CommittedEntry) -> bool {
+    fn has_conflicting_entry(&self, entry: &CommittedEntry) -> bool {
         let index = entry.position.index;
         let is_too_late = |base: ChainStartState| {
             index <= base.index
                 && entry.entry_batch().is_some_and(|batch| log_time_of(base.group, &batch) > base.latest)
         };
         self.base.is_some_and(is_too_late)
-            || self.tip.is_some_and(|(tip, tip_digest)| tip.index == index && tip_digest != digest(entry))
+            || self
+                .tip
+                .is_some_and(|(tip, tip_digest)| tip.index == index && tip_digest != entry_digest(entry))
     }
 }
 
@@ -103,37 +105,52 @@ mod tests {
     use super::*;
     use crate::entry_batch::EntryBatchPacker;
 
-    fn entry(index: u64, term: u64, time: u64) -> CommittedEntry {
-        let body = EntryBatchPacker::default().finish_at(time);
+    fn sample_entry(index: u64, term: u64, time: u64) -> CommittedEntry {
+        let body = EntryBatchPacker::default().finish_with_log_time(time);
         CommittedEntry { position: LogPosition { term, index }, kind: 2, timestamp: time, body }
     }
 
-    fn file(previous: Option<&CommittedEntry>, entries: &[CommittedEntry]) -> LinkedEntries {
-        LinkedEntries { previous: previous.map(digest), entries: entries.to_vec() }
+    fn sample_linked_entries(previous: Option<&CommittedEntry>, entries: &[CommittedEntry]) -> LinkedEntries {
+        LinkedEntries { previous: previous.map(entry_digest), entries: entries.to_vec() }
     }
 
     #[test]
     fn a_fork_with_the_same_indexes_and_terms_is_detected() {
-        let (old, new) = (entry(2, 1, 20), entry(2, 1, 70));
+        let (old, new) = (sample_entry(2, 1, 20), sample_entry(2, 1, 70));
         let mut chain = VerifiedLogChain::default();
-        chain.extend(&file(None, &[entry(1, 1, 10), old.clone()])).unwrap();
-        assert_eq!(chain.extend(&file(Some(&new), &[entry(3, 1, 80)])), Err(ForkError { index: 3 }));
-        assert_eq!(chain.extend(&file(None, &[new, entry(3, 1, 80)])), Err(ForkError { index: 2 }));
-        assert_eq!(chain.extend(&file(Some(&old), &[entry(3, 1, 30)])), Ok(()));
+        chain.extend(&sample_linked_entries(None, &[sample_entry(1, 1, 10), old.clone()])).unwrap();
+        assert_eq!(
+            chain.extend(&sample_linked_entries(Some(&new), &[sample_entry(3, 1, 80)])),
+            Err(ForkError { index: 3 })
+        );
+        assert_eq!(
+            chain.extend(&sample_linked_entries(None, &[new, sample_entry(3, 1, 80)])),
+            Err(ForkError { index: 2 })
+        );
+        assert_eq!(chain.extend(&sample_linked_entries(Some(&old), &[sample_entry(3, 1, 30)])), Ok(()));
     }
 
     #[test]
     fn files_without_a_link_are_accepted_unless_the_term_decreases() {
         let mut chain = VerifiedLogChain::default();
-        chain.extend(&file(None, &[entry(1, 2, 10)])).unwrap();
-        chain.extend(&file(None, &[entry(2, 3, 20)])).unwrap();
-        assert_eq!(chain.extend(&file(None, &[entry(3, 2, 30)])), Err(ForkError { index: 3 }));
+        chain.extend(&sample_linked_entries(None, &[sample_entry(1, 2, 10)])).unwrap();
+        chain.extend(&sample_linked_entries(None, &[sample_entry(2, 3, 20)])).unwrap();
+        assert_eq!(
+            chain.extend(&sample_linked_entries(None, &[sample_entry(3, 2, 30)])),
+            Err(ForkError { index: 3 })
+        );
     }
 
     #[test]
     fn a_backup_of_another_history_is_detected() {
-        let archived = file(None, &[entry(1, 1, 10), entry(2, 1, 70), entry(3, 1, 80)]);
-        assert_eq!(VerifiedLogChain::after(GroupId(1), 2, 20).extend(&archived), Err(ForkError { index: 2 }));
-        assert_eq!(VerifiedLogChain::after(GroupId(1), 2, 70).extend(&archived), Ok(()));
+        let archived = sample_linked_entries(
+            None,
+            &[sample_entry(1, 1, 10), sample_entry(2, 1, 70), sample_entry(3, 1, 80)],
+        );
+        assert_eq!(
+            VerifiedLogChain::starting_after(GroupId(1), 2, 20).extend(&archived),
+            Err(ForkError { index: 2 })
+        );
+        assert_eq!(VerifiedLogChain::starting_after(GroupId(1), 2, 70).extend(&archived), Ok(()));
     }
 }

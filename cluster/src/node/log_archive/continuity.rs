@@ -5,7 +5,7 @@
 //! marker expires when the archive grows past that index, which only its own history can cause.
 
 use super::catalogue::{checksum, last_file};
-use super::chain::digest;
+use super::chain::entry_digest;
 use super::file_ops::read_file;
 use super::{group_dir, read};
 use fen_lookup::cold;
@@ -27,10 +27,10 @@ pub(super) fn mark_diverged(
     next: u64,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    files::put(
+    files::write_file_atomically(
         disk,
         &group_dir(owner).join(DIVERGED_MARKER_FILE),
-        &cold::pack(MARKER_VERSION, &next, checksum),
+        &cold::encode_table(MARKER_VERSION, &next, checksum),
         writer,
     )
 }
@@ -38,7 +38,7 @@ pub(super) fn mark_diverged(
 /// Whether the marker applies to an archive that ends before `next`.
 pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Result<bool, ArchiveError> {
     let bytes = read_file(disk, &group_dir(owner).join(DIVERGED_MARKER_FILE))?;
-    let marked: Option<u64> = bytes.and_then(|bytes| cold::unpack(MARKER_VERSION, &bytes, checksum));
+    let marked: Option<u64> = bytes.and_then(|bytes| cold::decode_table(MARKER_VERSION, &bytes, checksum));
     Ok(marked.is_some_and(|marked| next <= marked))
 }
 
@@ -87,7 +87,7 @@ impl ArchiveEnd {
         self.is_marked
     }
 
-    pub(super) async fn compare<M: StateMachine>(
+    pub(super) async fn compare_with_log<M: StateMachine>(
         &self,
         group: &ReplicationGroup<M>,
     ) -> Result<ArchiveContinuity, GroupError> {
@@ -100,8 +100,8 @@ impl ArchiveEnd {
             let purged = group.status().purged.filter(|purged| purged.index == last);
             !self.is_marked
                 && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)
-        } else if let Some(own) = entry_at(group, last).await? {
-            archived.map_or(!self.is_marked, |archived| digest(archived) == digest(&own))
+        } else if let Some(own) = read_committed_entry(group, last).await? {
+            archived.map_or(!self.is_marked, |archived| entry_digest(archived) == entry_digest(&own))
         } else {
             // The archive was read first, so a confirmed leader of the same history has committed all of it.
             return Ok(match tokio::time::timeout(READ_INDEX_TIMEOUT, group.read_index()).await {
@@ -116,17 +116,22 @@ impl ArchiveEnd {
             return Ok(ArchiveContinuity::Same { previous: None });
         };
         let previous = match self.entries.iter().find(|entry| entry.position.index == before) {
-            Some(entry) => Some(digest(entry)),
-            None => entry_at(group, before).await?.as_ref().map(digest),
+            Some(entry) => Some(entry_digest(entry)),
+            None => read_committed_entry(group, before).await?.as_ref().map(entry_digest),
         };
         Ok(ArchiveContinuity::Same { previous })
     }
 }
 
 /// A committed entry, if this replica has it.
-async fn entry_at<M: StateMachine>(
+async fn read_committed_entry<M: StateMachine>(
     group: &ReplicationGroup<M>,
     index: u64,
 ) -> Result<Option<CommittedEntry>, GroupError> {
-    Ok(group.committed(index).await?.into_iter().next().filter(|entry| entry.position.index == index))
+    Ok(group
+        .read_committed_entries(index)
+        .await?
+        .into_iter()
+        .next()
+        .filter(|entry| entry.position.index == index))
 }

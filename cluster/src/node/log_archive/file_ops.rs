@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 
 /// Returns a function that wraps an I/O error with the path.
-pub(super) fn error_at(path: &Path) -> impl FnOnce(io::Error) -> ArchiveError {
+pub(super) fn wrap_io_error(path: &Path) -> impl FnOnce(io::Error) -> ArchiveError {
     let file = path.display().to_string();
     move |source| ArchiveError::Io { file, source }
 }
@@ -21,10 +21,10 @@ pub(crate) fn read_file(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>,
 }
 
 /// Lists a directory. The list is empty if the directory does not exist.
-pub(crate) fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
+pub(crate) fn list_directory(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
     match disk.list(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        names => names.map_err(error_at(directory)),
+        names => names.map_err(wrap_io_error(directory)),
     }
 }
 
@@ -32,6 +32,6 @@ pub(crate) fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, Arc
 pub(super) fn remove(disk: &dyn Disk, path: &Path) -> Result<(), ArchiveError> {
     match disk.remove(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.map_err(error_at(path)),
+        removed => removed.map_err(wrap_io_error(path)),
     }
 }

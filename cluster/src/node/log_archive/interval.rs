@@ -10,7 +10,7 @@ use fen_store::log_archive::{self as files, ArchiveError, LogOwner};
 use std::path::PathBuf;
 use std::time::Duration;
 
-const VERSION: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 
 fn path(cluster: u128) -> PathBuf {
     group_dir(LogOwner { cluster, group: GroupId::DIRECTORY.0 }).join("interval")
@@ -22,7 +22,7 @@ pub(crate) fn read_archive_interval(
     cluster: u128,
 ) -> Result<Option<Duration>, ArchiveError> {
     let bytes = read_file(disk, &path(cluster))?;
-    Ok(bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum)).map(Duration::from_secs))
+    Ok(bytes.and_then(|bytes| cold::decode_table(FORMAT_VERSION, &bytes, checksum)).map(Duration::from_secs))
 }
 
 /// Writes the interval unless it is already there.
@@ -35,5 +35,10 @@ pub(super) fn publish_archive_interval(
     if read_archive_interval(disk, cluster)? == Some(every) {
         return Ok(());
     }
-    files::put(disk, &path(cluster), &cold::pack(VERSION, &every.as_secs(), checksum), writer)
+    files::write_file_atomically(
+        disk,
+        &path(cluster),
+        &cold::encode_table(FORMAT_VERSION, &every.as_secs(), checksum),
+        writer,
+    )
 }

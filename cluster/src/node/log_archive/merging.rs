@@ -10,11 +10,13 @@
 //! unchanged.
 
 use super::boundaries::{ARCHIVE_FILE_BYTES_MAX, ENTRIES_PER_ARCHIVE_BLOCK};
-use super::chain::{LinkedEntries, VerifiedLogChain, digest};
+use super::chain::{LinkedEntries, VerifiedLogChain, entry_digest};
 use super::file_ops::{read_file, remove};
-use super::{LogArchiveCatalogue, from_archive_entry, group_dir, path_of};
+use super::{LogArchiveCatalogue, from_archive_entry, group_dir, range_file_path};
 use fen_store::disk::Disk;
-use fen_store::log_archive::{self as files, ArchiveError, Entry, LogOwner, LogRange, directory_of};
+use fen_store::log_archive::{
+    self as files, ArchiveError, ArchivedLogEntry, LogOwner, LogRange, range_directory,
+};
 
 /// Merges the block or bucket that the last file completes.
 pub(super) fn merge_completed(
@@ -27,12 +29,13 @@ pub(super) fn merge_completed(
     if !next.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK) {
         return Ok(());
     }
-    let bucket = directory_of(last.first);
-    let is_full = directory_of(next) != bucket;
+    let bucket = range_directory(last.first);
+    let is_full = range_directory(next) != bucket;
     let first = if is_full { 0 } else { next - ENTRIES_PER_ARCHIVE_BLOCK };
     let catalogue = LogArchiveCatalogue::open(disk, owner)?;
-    let is_candidate =
-        |range: &&LogRange| directory_of(range.first) == bucket && range.first >= first && range.last < next;
+    let is_candidate = |range: &&LogRange| {
+        range_directory(range.first) == bucket && range.first >= first && range.last < next
+    };
     let Some(first_index) = catalogue.ranges().iter().find(is_candidate).map(|range| range.first) else {
         return Ok(());
     };
@@ -43,7 +46,7 @@ pub(super) fn merge_completed(
         let is_replaced =
             |range: &&LogRange| **range != merged && range.first >= merged.first && range.last <= merged.last;
         for range in catalogue.ranges().iter().filter(is_replaced) {
-            remove(disk, &path_of(owner, range))?;
+            remove(disk, &range_file_path(owner, range))?;
         }
     }
     Ok(())
@@ -74,16 +77,16 @@ fn merge(
 ) -> Result<Option<LogRange>, ArchiveError> {
     let mut parts = Vec::with_capacity(run.len());
     for file in run {
-        let Some(bytes) = read_file(disk, &path_of(owner, file))? else { return Ok(None) };
+        let Some(bytes) = read_file(disk, &range_file_path(owner, file))? else { return Ok(None) };
         parts.push(bytes);
     }
-    let mut entries: Vec<Entry<'_>> = Vec::new();
+    let mut entries: Vec<ArchivedLogEntry<'_>> = Vec::new();
     let (mut chain, mut link) = (VerifiedLogChain::default(), None);
     for (file, bytes) in run.iter().zip(&parts) {
         let next = entries.last().map_or(file.first, |entry| entry.index + 1);
         match files::decode(owner, bytes, &file.name()) {
             Ok((_, decoded)) => {
-                let previous = files::previous(owner, bytes, &file.name())?;
+                let previous = files::read_previous_digest(owner, bytes, &file.name())?;
                 // Merging drops the links between the parts, so it must not hide a broken one.
                 let linked =
                     LinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
@@ -104,17 +107,17 @@ fn merge(
         }
     }
     let (merged, bytes) = files::encode_after(owner, link, &entries);
-    files::put(disk, &path_of(owner, &merged), &bytes, writer)?;
+    files::write_file_atomically(disk, &range_file_path(owner, &merged), &bytes, writer)?;
     Ok(Some(merged))
 }
 
 /// Reads a file's entries. If the file has been merged since it was listed, reads them from the merged file.
 pub(crate) fn read(disk: &dyn Disk, owner: LogOwner, file: &LogRange) -> Result<LinkedEntries, ArchiveError> {
-    let path = path_of(owner, file);
+    let path = range_file_path(owner, file);
     let (path, bytes) = if let Some(bytes) = read_file(disk, &path)? {
         (path, bytes)
     } else {
-        let bucket = group_dir(owner).join(directory_of(file.first));
+        let bucket = group_dir(owner).join(range_directory(file.first));
         let covers = |name: &String| {
             LogRange::parse_name(name).is_some_and(|(first, last)| first <= file.first && last >= file.last)
         };
@@ -126,8 +129,8 @@ pub(crate) fn read(disk: &dyn Disk, owner: LogOwner, file: &LogRange) -> Result<
     let name = path.display().to_string();
     let (_, entries) = files::decode(owner, &bytes, &name)?;
     let previous = match entries.iter().find(|entry| entry.index + 1 == file.first) {
-        Some(entry) => Some(digest(&from_archive_entry(entry))),
-        None => files::previous(owner, &bytes, &name)?,
+        Some(entry) => Some(entry_digest(&from_archive_entry(entry))),
+        None => files::read_previous_digest(owner, &bytes, &name)?,
     };
     let selected = entries.iter().filter(|entry| (file.first..=file.last).contains(&entry.index));
     Ok(LinkedEntries { previous, entries: selected.map(from_archive_entry).collect() })
@@ -138,7 +141,7 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
+    const SAMPLE_LOG_OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
     /// Writes files of `each` entries for `first..end`, as a lightly used log would.
     fn write_files(disk: &MemoryDisk, (first, end): (u64, u64), each: usize) -> Vec<LogRange> {
@@ -146,20 +149,21 @@ mod tests {
         let mut written = Vec::new();
         for part in indexes.chunks(each) {
             let bodies: Vec<[u8; 8]> = part.iter().map(|index| index.to_le_bytes()).collect();
-            let entry = |(index, body)| Entry { index, term: 1, kind: 2, timestamp: 5, time: index, body };
-            let entries: Vec<Entry<'_>> =
+            let entry =
+                |(index, body)| ArchivedLogEntry { index, term: 1, kind: 2, timestamp: 5, time: index, body };
+            let entries: Vec<ArchivedLogEntry<'_>> =
                 (part[0]..).zip(bodies.iter().map(<[u8; 8]>::as_slice)).map(entry).collect();
-            let (range, bytes) = files::encode(OWNER, &entries);
-            let path = path_of(OWNER, &range);
+            let (range, bytes) = files::encode(SAMPLE_LOG_OWNER, &entries);
+            let path = range_file_path(SAMPLE_LOG_OWNER, &range);
             disk.create_dir(path.parent().unwrap()).unwrap();
-            files::put(disk, &path, &bytes, 1).unwrap();
+            files::write_file_atomically(disk, &path, &bytes, 1).unwrap();
             written.push(range);
         }
         written
     }
 
     fn index_ranges(disk: &MemoryDisk) -> Vec<(u64, u64)> {
-        let catalogue = LogArchiveCatalogue::open(disk, OWNER).unwrap();
+        let catalogue = LogArchiveCatalogue::open(disk, SAMPLE_LOG_OWNER).unwrap();
         catalogue.ranges().iter().map(|file| (file.first, file.last)).collect()
     }
 
@@ -168,11 +172,11 @@ mod tests {
         let disk = MemoryDisk::new();
         // An archive that was started in the middle of a block.
         let small = write_files(&disk, (4_000, 2 * ENTRIES_PER_ARCHIVE_BLOCK), 700);
-        merge_completed(&disk, OWNER, &small[2], 1).unwrap();
+        merge_completed(&disk, SAMPLE_LOG_OWNER, &small[2], 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), small.len(), "no merge before a block is complete");
-        merge_completed(&disk, OWNER, small.last().unwrap(), 1).unwrap();
+        merge_completed(&disk, SAMPLE_LOG_OWNER, small.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(4_000, 4_699), (4_700, 2 * ENTRIES_PER_ARCHIVE_BLOCK - 1)]);
-        let entries = read(&disk, OWNER, &small[3]).unwrap().entries;
+        let entries = read(&disk, SAMPLE_LOG_OWNER, &small[3]).unwrap().entries;
         let (first, last) = (entries.first().unwrap(), entries.last().unwrap());
         assert_eq!((first.position.index, last.position.index), (small[3].first, small[3].last));
         assert_eq!(first.body[..], small[3].first.to_le_bytes());
@@ -182,7 +186,7 @@ mod tests {
     fn files_of_two_histories_are_not_merged() {
         let disk = MemoryDisk::new();
         write_files(&disk, (1, ENTRIES_PER_ARCHIVE_BLOCK - 1), 2_000);
-        let entry = Entry {
+        let entry = ArchivedLogEntry {
             index: ENTRIES_PER_ARCHIVE_BLOCK - 1,
             term: 1,
             kind: 2,
@@ -190,9 +194,9 @@ mod tests {
             time: 0,
             body: b"other",
         };
-        let (last, bytes) = files::encode_after(OWNER, std::num::NonZeroU64::new(1), &[entry]);
-        files::put(&disk, &path_of(OWNER, &last), &bytes, 1).unwrap();
-        merge_completed(&disk, OWNER, &last, 1).unwrap();
+        let (last, bytes) = files::encode_after(SAMPLE_LOG_OWNER, std::num::NonZeroU64::new(1), &[entry]);
+        files::write_file_atomically(&disk, &range_file_path(SAMPLE_LOG_OWNER, &last), &bytes, 1).unwrap();
+        merge_completed(&disk, SAMPLE_LOG_OWNER, &last, 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), 4);
     }
 
@@ -200,12 +204,12 @@ mod tests {
     fn full_bucket_is_merged_unless_a_file_is_corrupt() {
         let disk = MemoryDisk::new();
         let blocks = write_files(&disk, (1 << 16, 2 << 16), 4_096);
-        let path = path_of(OWNER, &blocks[3]);
-        assert!(disk.flip(&path, 200, 1));
-        merge_completed(&disk, OWNER, blocks.last().unwrap(), 1).unwrap();
+        let path = range_file_path(SAMPLE_LOG_OWNER, &blocks[3]);
+        assert!(disk.flip_bit(&path, 200, 1));
+        merge_completed(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), blocks.len(), "no readable data is lost");
-        assert!(disk.flip(&path, 200, 1));
-        merge_completed(&disk, OWNER, blocks.last().unwrap(), 1).unwrap();
+        assert!(disk.flip_bit(&path, 200, 1));
+        merge_completed(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(1 << 16, (2 << 16) - 1)]);
     }
 }

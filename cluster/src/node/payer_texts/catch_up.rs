@@ -5,7 +5,7 @@
 //! are fetched in the next round. No payment depends on this, so an unresponsive node is skipped until then.
 
 use super::{
-    CHUNK_BYTES_MAX, ERASED_EXTENSION, WITH_LOANS_EXTENSION, WITHOUT_LOANS_EXTENSION, digest,
+    CHUNK_BYTES_MAX, ERASED_EXTENSION, WITH_LOANS_EXTENSION, WITHOUT_LOANS_EXTENSION, digest_of_names,
     parse_erased_range,
 };
 use crate::error::ServeError;
@@ -31,7 +31,7 @@ pub(crate) async fn sync_remittance_texts(router: ShardRouter) {
         let directory = router.directory();
         for (id, entry) in directory.nodes.iter().filter(|(id, _)| NodeId(**id) != router.node()) {
             let sync_peer = SyncPeer { router: &router, node: NodeId(*id), address: &entry.peer_address };
-            if let Err(error) = sync_peer.sync().await {
+            if let Err(error) = sync_peer.sync_texts().await {
                 tracing::debug!(peer = id, fault = %error, "cannot synchronise payer texts with a peer; retrying later");
             }
         }
@@ -55,9 +55,9 @@ struct SyncPeer<'a> {
 
 impl SyncPeer<'_> {
     /// Applies the peer's erasures and copies the texts that this node is missing.
-    async fn sync(&self) -> Result<(), ServeError> {
+    async fn sync_texts(&self) -> Result<(), ServeError> {
         let local = self.local_names().await?;
-        let local_digest = digest(&local);
+        let local_digest = digest_of_names(&local);
         let (mut missing, mut after) = (Vec::new(), String::new());
         loop {
             let lines = self
@@ -90,7 +90,7 @@ impl SyncPeer<'_> {
         };
         for (key, kind) in stored {
             if [WITHOUT_LOANS_EXTENSION, WITH_LOANS_EXTENSION].contains(&kind) && !is_erased(key) {
-                ignore_rejection(self.copy(key, kind == WITH_LOANS_EXTENSION).await)?;
+                ignore_rejection(self.copy_file_texts(key, kind == WITH_LOANS_EXTENSION).await)?;
             }
         }
         Ok(())
@@ -109,7 +109,7 @@ impl SyncPeer<'_> {
     }
 
     /// Copies a file's texts chunk by chunk.
-    async fn copy(&self, key: u128, has_loans: bool) -> Result<(), ServeError> {
+    async fn copy_file_texts(&self, key: u128, has_loans: bool) -> Result<(), ServeError> {
         let mut offset = 0;
         loop {
             let length = CHUNK_BYTES_MAX as u64;

@@ -5,7 +5,7 @@
 //! replica moves by a change of the desired state, so the next leader finishes it. The timers are local to the
 //! directory's leader and restart after a failover, which can only delay a move.
 
-use super::{ReconcilerRound, sorted};
+use super::{ReconcilerRound, sorted_ids};
 use crate::config::BalancerConfig;
 use crate::directory::placement::{
     ClusterPlacement, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
@@ -64,7 +64,7 @@ impl BalancerTimers {
     }
 
     /// Updates the timers at the start of a round.
-    pub(super) fn observe(&mut self, router: &ShardRouter, directory: &Directory) {
+    pub(super) fn update_for_round(&mut self, router: &ShardRouter, directory: &Directory) {
         let (now, state) = (Instant::now(), &directory.balancer);
         let is_down = |node: &u64| *node != router.node().0 && router.clocks().is_unresponsive(*node);
         let since = |node: u64| (node, self.down_since.get(&node).copied().unwrap_or(now));
@@ -132,16 +132,16 @@ const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(5);
 impl ReconcilerRound<'_> {
     /// Makes at most one move, and returns the state that `fen cluster rebalance --dry-run` shows.
     pub(super) async fn rebalance_one_step(&mut self) -> BalancerView {
-        let (state, placement) = (&self.directory.balancer, self.placement());
+        let (state, placement) = (&self.directory.balancer, self.current_placement());
         let waiting = self.waiting_reason();
         let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
         if self.timers.hold_left() == Some(0) {
-            self.change(&finish).await;
+            self.try_change_directory(&finish).await;
         } else if state.is_automatic || state.is_requested {
             let is_free = waiting.is_none();
             match self.next_repair(&placement).or_else(|| is_free.then(|| placement.next_move())?) {
                 Some(planned) => self.start_move(planned).await,
-                None if is_free && state.is_requested => self.change(&finish).await,
+                None if is_free && state.is_requested => self.try_change_directory(&finish).await,
                 None => {}
             }
         }
@@ -172,7 +172,9 @@ impl ReconcilerRound<'_> {
     /// Returns the shards that are changing their replicas and have a leader to do so.
     fn moving_shards(&self) -> impl Iterator<Item = u32> {
         let shards = self.directory.shards.iter().filter(|shard| self.leaders.contains_key(&shard.group));
-        shards.filter(|shard| sorted(&shard.holders) != sorted(&shard.wanted)).map(|shard| shard.group)
+        shards
+            .filter(|shard| sorted_ids(&shard.holders) != sorted_ids(&shard.wanted))
+            .map(|shard| shard.group)
     }
 
     /// While shards are moving, only they are repaired: the lost node may be the target that they wait for.
@@ -181,7 +183,7 @@ impl ReconcilerRound<'_> {
         placement.next_repair(|group| moving.is_empty() || moving.contains(&group))
     }
 
-    fn placement(&self) -> ClusterPlacement {
+    fn current_placement(&self) -> ClusterPlacement {
         let (directory, offsets) = (self.directory, self.router.clocks().offsets_ms());
         let node = |id: &u64| {
             let state = self.timers.node_state(*id, &offsets);
@@ -216,7 +218,7 @@ impl ReconcilerRound<'_> {
             } else {
                 let revision = self.directory.balancer.revision;
                 let change = BalancerChange::Move { revision, group, from, to };
-                self.change(&DirectoryChange::Balancer(change)).await;
+                self.try_change_directory(&DirectoryChange::Balancer(change)).await;
             }
         }
         let now = Instant::now();
@@ -228,8 +230,8 @@ impl ReconcilerRound<'_> {
     /// so that target must have caught up, too.
     async fn is_ready_for(&self, planned: &PlannedMove) -> bool {
         let to = NodeId(planned.to);
-        let Some(entry) = self.directory.node(to) else { return false };
-        self.router.release_of(to, &entry.peer_address).await.is_ok()
+        let Some(entry) = self.directory.node_entry(to) else { return false };
+        self.router.fetch_node_release(to, &entry.peer_address).await.is_ok()
             && self.router.has_disk_space(to).await
             && (planned.reason != MovePurpose::Leaders
                 || self.router.is_caught_up(to, GroupId(planned.group)).await)

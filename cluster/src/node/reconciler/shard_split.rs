@@ -47,7 +47,11 @@ impl ReconcilerRound<'_> {
                 node = lost,
                 "a node of the new shard is down; restarting the split"
             );
-            self.change(&DirectoryChange::Split { group, change: SplitChange::Restart { nodes } }).await;
+            self.try_change_directory(&DirectoryChange::Split {
+                group,
+                change: SplitChange::Restart { nodes },
+            })
+            .await;
             return Ok(format!("node {lost} does not respond: restarting the split"));
         }
         if shard_split.let_go_at.is_none() {
@@ -63,23 +67,27 @@ impl ReconcilerRound<'_> {
             }
             // An abort must know whether customers may be blocked, so the intent is recorded first.
             if self.directory.has_balancer() && !shard_split.is_releasing {
-                self.change(&DirectoryChange::Split { group, change: SplitChange::Release { parent } }).await;
+                self.try_change_directory(&DirectoryChange::Split {
+                    group,
+                    change: SplitChange::Release { parent },
+                })
+                .await;
                 return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
             self.submit_split_command(parent_id, kind::SPLIT_RELEASE_KIND, group, shard_split).await?;
-            let response = self.call(parent_id, &PeerRequest::ReadIndex).await?;
+            let response = self.request_from_leader(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
             let at = at.map_err(|_| {
                 ServeError::Unavailable("cannot read the parent shard's log index".to_owned())
             })?;
-            self.change(&DirectoryChange::SplitReleased { group, at }).await;
+            self.try_change_directory(&DirectoryChange::SplitReleased { group, at }).await;
             return Ok(format!("shard {parent} has released its customers"));
         }
         if !self.reconcile_group(child_id, &shard_split.shard.wanted, &[]).await {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         if !shard_split.is_whole {
-            self.change(&DirectoryChange::ReplicasReady { group }).await;
+            self.try_change_directory(&DirectoryChange::ReplicasReady { group }).await;
             return Ok("its replicas are complete".to_owned());
         }
         if self.directory.has_balancer() && shard_split.copied_at.is_none() {
@@ -87,16 +95,21 @@ impl ReconcilerRound<'_> {
         }
         self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER_KIND, parent, shard_split).await?;
         self.submit_split_command(parent_id, kind::SPLIT_CLOSE_KIND, group, shard_split).await?;
-        self.change(&DirectoryChange::Open { group }).await;
+        self.try_change_directory(&DirectoryChange::Open { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
     }
 
     /// Records the origin of the new shard, from which a standby or a restore reproduces it.
     async fn record_copy(&mut self, group: u32, parent: u32) -> Result<String, ServeError> {
-        let response = self.call(GroupId(group), &PeerRequest::Read(ShardQuery::CopiedAt)).await?;
+        let response =
+            self.request_from_leader(GroupId(group), &PeerRequest::Read(ShardQuery::CopiedAt)).await?;
         let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
         let at = at.map_err(|_| ServeError::Unavailable("cannot read the new shard's origin".to_owned()))?;
-        self.change(&DirectoryChange::Split { group, change: SplitChange::Copied { parent, at } }).await;
+        self.try_change_directory(&DirectoryChange::Split {
+            group,
+            change: SplitChange::Copied { parent, at },
+        })
+        .await;
         Ok(format!("it starts from entry {at} of shard {parent}"))
     }
 
@@ -136,7 +149,7 @@ impl ReconcilerRound<'_> {
         }
         self.submit_split_command(GroupId(shard_split.parent), kind::SPLIT_RESUME_KIND, group, shard_split)
             .await?;
-        self.change(&DirectoryChange::SplitDone { group }).await;
+        self.try_change_directory(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
             SplitOutcome::Open => "split completed".to_owned(),
             SplitOutcome::GivenUp => "split aborted".to_owned(),
@@ -152,6 +165,6 @@ impl ReconcilerRound<'_> {
     ) -> Result<(), ServeError> {
         let (kept_slots, moved_slots) = self.directory.slots_after_split(shard_split);
         let body = Bytes::copy_from_slice(SplitCommand::new(other, kept_slots, moved_slots).as_bytes());
-        self.call(target, &PeerRequest::Submit(PackedCommand { kind, body })).await.map(|_| ())
+        self.request_from_leader(target, &PeerRequest::Submit(PackedCommand { kind, body })).await.map(|_| ())
     }
 }

@@ -71,8 +71,9 @@ impl ShardRouter {
         let ids: Vec<TransferId> =
             events.iter().filter(|event| is_post(event)).map(|post| post.pending_id).collect();
         let payees = group.read_local(move |machine| remote_payees(machine.books(), &ids)).await?;
-        let closed =
-            Arc::new(Caller::cluster()).scope(self.closed_accounts(payees.values().copied().collect())).await;
+        let closed = Arc::new(Caller::cluster_internal())
+            .run_in_scope(self.closed_accounts(payees.values().copied().collect()))
+            .await;
         for post in events.iter_mut().filter(|event| is_post(event)) {
             if post.timestamp == PAYEE_CLOSED_MARKER {
                 // A client cannot set the mark. The book rejects this timestamp with the same status.
@@ -92,14 +93,14 @@ impl ShardRouter {
         let mut by_shard: BTreeMap<GroupId, wire::Ids> = BTreeMap::new();
         for account in accounts {
             if let Home::Slot(slot) = home(account)
-                && let Some(group) = directory.shard_of(slot)
+                && let Some(group) = directory.shard_of_slot(slot)
             {
                 by_shard.entry(group).or_default().ids.extend(records::halves(account.get()));
             }
         }
         let reads = by_shard.into_iter().map(|(group, ids)| async move {
             let request = PeerRequest::Read(ShardQuery::Accounts(ids));
-            let response = self.request(group, &request, deadline).await.ok()?;
+            let response = self.request_from_leader(group, &request, deadline).await.ok()?;
             peer_request::decode_message::<wire::Accounts>(response.bytes).ok()
         });
         let found = join_all(reads).await.into_iter().flatten().flat_map(|part| part.found);

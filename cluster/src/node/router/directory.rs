@@ -66,7 +66,7 @@ impl ShardRouter {
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
             PeerRequest::Snapshot(snapshot_request) => {
-                let snapshot = group.read(|machine| machine.snapshot()).await?;
+                let snapshot = group.read(|machine| machine.encode_for_backup()).await?;
                 let offset =
                     usize::try_from(snapshot_request.offset).unwrap_or(usize::MAX).min(snapshot.len());
                 let content = snapshot[offset..snapshot.len().min(offset + CHUNK_BYTES_MAX)].to_vec();
@@ -88,7 +88,7 @@ impl ShardRouter {
                 Ok(Bytes::from(reply.encode_to_vec()))
             }
             PeerRequest::Report => {
-                let reply = self.recent.report().await;
+                let reply = self.recent.build_node_report().await;
                 let reply =
                     reply.ok_or_else(|| GroupError::Rejected("the node is still starting".to_owned()))?;
                 Ok(Bytes::from(reply.encode_to_vec()))
@@ -97,13 +97,18 @@ impl ShardRouter {
                 // Only the leader has a plan. The read index confirms leadership or identifies the leader.
                 group.read_index().await?;
                 let directory = self.directory();
-                let steps = self.plan.lock().unwrap_or_else(PoisonError::into_inner).steps(&directory);
+                let steps =
+                    self.plan.lock().unwrap_or_else(PoisonError::into_inner).steps_for_directory(&directory);
                 Ok(Bytes::from(wire::PlanReply { steps }.encode_to_vec()))
             }
             PeerRequest::RebalancePlan => {
                 group.read_index().await?;
                 let directory = self.directory();
-                let view = self.plan.lock().unwrap_or_else(PoisonError::into_inner).balancer(&directory);
+                let view = self
+                    .plan
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .current_balancer_view(&directory);
                 // The caller retries until the reconciler has seen the latest change.
                 let view = view.ok_or(GroupError::NotLeader { leader: None })?;
                 Ok(Bytes::from(view.into_message(directory.balancer.is_automatic).encode_to_vec()))

@@ -3,7 +3,7 @@
 
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
-use crate::node::access::with_caller;
+use crate::node::access::attach_caller;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
 use fen_net::{NodeId, StreamKind};
@@ -31,7 +31,8 @@ impl ShardRouter {
             directory.keepers.iter().copied().filter(|voter| *voter != self.node.0).collect();
         let other = others.get(*attempt % others.len().max(1)).map(|voter| NodeId(*voter));
         *attempt += 1;
-        let peer = |node| directory.node(node).map(|entry| Peer { address: entry.peer_address.clone() });
+        let peer =
+            |node| directory.node_entry(node).map(|entry| Peer { address: entry.peer_address.clone() });
         Err(GroupError::NotLeader { leader: other.and_then(|node| Some((node, peer(node)?))) })
     }
 
@@ -42,14 +43,14 @@ impl ShardRouter {
         address: &str,
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        match self.request_directory_node(node, address, self.encode_request(&with_caller(request))).await {
+        match self.request_directory_node(node, address, self.encode_request(&attach_caller(request))).await {
             Err(ServeError::NotLeader(Some(leader))) if leader != node && leader != self.node => {
                 let directory = self.directory();
-                let entry = directory.node(leader).ok_or(ServeError::NotLeader(Some(leader)))?;
+                let entry = directory.node_entry(leader).ok_or(ServeError::NotLeader(Some(leader)))?;
                 self.request_directory_node(
                     leader,
                     &entry.peer_address,
-                    self.encode_request(&with_caller(request)),
+                    self.encode_request(&attach_caller(request)),
                 )
                 .await
             }
@@ -64,8 +65,8 @@ impl ShardRouter {
         address: &str,
         request: Bytes,
     ) -> Result<Bytes, ServeError> {
-        let link = self.links.link(node, address, StreamKind::Forward);
-        let result = fen_raft::forward(&link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
+        let link = self.links.link_to(node, address, StreamKind::Forward);
+        let result = fen_raft::forward_to_leader(&link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
         self.decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)
     }
 }

@@ -4,7 +4,7 @@ use super::{NO_LEADER_RETRY_DELAY, PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
 use crate::error::ServeError;
-use crate::node::access::with_requester;
+use crate::node::access::attach_requester;
 use crate::peer_request::{self, PeerRequest};
 use crate::traces;
 use bytes::Bytes;
@@ -23,7 +23,7 @@ impl ShardRouter {
         change: &DirectoryChange,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let request = PeerRequest::Change(with_requester(change, &self.directory()).encode());
+        let request = PeerRequest::Change(attach_requester(change, &self.directory()).encode());
         let reason = self.request_directory(&request, deadline).await?;
         rejection_to_result(&reason)
     }
@@ -86,7 +86,7 @@ impl ShardRouter {
     }
 
     /// Fetches the version information of a node that is in the cluster or about to join.
-    pub(crate) async fn release_of(
+    pub(crate) async fn fetch_node_release(
         &self,
         node: NodeId,
         address: &str,
@@ -94,10 +94,14 @@ impl ShardRouter {
         let response = if node == self.node {
             self.serve_directory(PeerRequest::Release).await?
         } else {
-            let link = self.links.link(node, address, StreamKind::Forward);
-            let result =
-                fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT)
-                    .await;
+            let link = self.links.link_to(node, address, StreamKind::Forward);
+            let result = fen_raft::forward_to_leader(
+                &link,
+                GroupId::DIRECTORY,
+                PeerRequest::Release.encode(),
+                PEER_TIMEOUT,
+            )
+            .await;
             peer_request::decode_response(
                 result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
             )?
@@ -111,17 +115,22 @@ impl ShardRouter {
     }
 
     /// Fetches the version information of the node at exactly this address, ignoring the cluster directory.
-    pub(crate) async fn release_at(
+    pub(crate) async fn fetch_release_at_address(
         &self,
         node: NodeId,
         address: &str,
     ) -> Result<wire::NodeRelease, ServeError> {
         if node == self.node {
-            return self.release_of(node, address).await;
+            return self.fetch_node_release(node, address).await;
         }
         let link = self.links.link_to_address(node, address, StreamKind::Forward);
-        let result =
-            fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
+        let result = fen_raft::forward_to_leader(
+            &link,
+            GroupId::DIRECTORY,
+            PeerRequest::Release.encode(),
+            PEER_TIMEOUT,
+        )
+        .await;
         let response = peer_request::decode_response(
             result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
         )?;

@@ -49,20 +49,20 @@ impl SlowShards {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn has(&self, group: GroupId, failure: ShardOutageKind) -> bool {
+    fn has_recent_outage(&self, group: GroupId, failure: ShardOutageKind) -> bool {
         self.lock_outages().get(&(group, failure)).is_some_and(|at| at.elapsed() < SLOW_SHARD_RECORD_TTL)
     }
 
     /// Records a failure. It is not renewed before it expires, so that a shard that has recovered regularly
     /// gets the full grace period.
-    fn record(&self, group: GroupId, failure: ShardOutageKind) {
-        if !self.has(group, failure) {
+    fn record_outage(&self, group: GroupId, failure: ShardOutageKind) {
+        if !self.has_recent_outage(group, failure) {
             self.lock_outages().insert((group, failure), Instant::now());
         }
     }
 
     pub(crate) fn record_slow(&self, group: GroupId) {
-        self.record(group, ShardOutageKind::Slow);
+        self.record_outage(group, ShardOutageKind::Slow);
     }
 
     pub(crate) fn record_response(&self, group: GroupId) {
@@ -70,8 +70,10 @@ impl SlowShards {
     }
 
     /// Returns how long to wait for a shard before trying to do without it.
-    pub(crate) fn grace(&self, group: GroupId) -> Duration {
-        if self.has(group, ShardOutageKind::Slow) || self.has(group, ShardOutageKind::Down) {
+    pub(crate) fn grace_period(&self, group: GroupId) -> Duration {
+        if self.has_recent_outage(group, ShardOutageKind::Slow)
+            || self.has_recent_outage(group, ShardOutageKind::Down)
+        {
             SLOW_SHARD_RESPONSE_GRACE
         } else {
             SHARD_RESPONSE_GRACE
@@ -110,7 +112,7 @@ impl ShardRouter {
             pending.push(async move { (group, read.await) });
         }
         let (mut responses, mut errors) = (ShardResponses::new(), Vec::new());
-        while let Some(grace) = waiting.iter().map(|group| self.slow_shards.grace(*group)).max() {
+        while let Some(grace) = waiting.iter().map(|group| self.slow_shards.grace_period(*group)).max() {
             let next = match tokio::time::timeout_at(started + grace, pending.next()).await {
                 Ok(next) => next,
                 Err(_elapsed) if !responses.is_empty() && is_certain(&responses) => {
@@ -145,11 +147,13 @@ impl ShardRouter {
         (group, read): ShardRead<'_>,
     ) -> Option<Result<Bytes, ServeError>> {
         let is_down = async {
-            tokio::time::sleep(self.slow_shards.grace(group)).await;
-            while !self.slow_shards.has(group, ShardOutageKind::Down) && self.has_quorum(group).await {
+            tokio::time::sleep(self.slow_shards.grace_period(group)).await;
+            while !self.slow_shards.has_recent_outage(group, ShardOutageKind::Down)
+                && self.has_quorum(group).await
+            {
                 tokio::time::sleep(PROBE_TIMEOUT).await;
             }
-            self.slow_shards.record(group, ShardOutageKind::Down);
+            self.slow_shards.record_outage(group, ShardOutageKind::Down);
         };
         tokio::select! {
             biased;
@@ -166,13 +170,16 @@ impl ShardRouter {
     /// Returns whether a shard has a leader with a quorum. Counting its replicas first is faster if they are down.
     async fn has_quorum(&self, group: GroupId) -> bool {
         let directory = self.directory();
-        let holders = directory.shard(group).map_or(&[][..], |shard| &shard.holders);
+        let holders = directory.shard_entry(group).map_or(&[][..], |shard| &shard.holders);
         let mut probes = Vec::with_capacity(holders.len());
         for holder in holders {
             probes.push(self.hosts_shard(NodeId(*holder), group));
         }
         let running = join_all(probes).await.into_iter().filter(|is_running| *is_running).count();
         running * 2 >= holders.len()
-            && self.request(group, &PeerRequest::ReadIndex, Instant::now() + PROBE_TIMEOUT).await.is_ok()
+            && self
+                .request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + PROBE_TIMEOUT)
+                .await
+                .is_ok()
     }
 }

@@ -100,7 +100,7 @@ impl ShardRouter {
             if listing.stage != BackfillStage::Pending {
                 return Ok(listing.stage);
             }
-            if directory.shard_split.is_some() || !directory.agrees_with(group, &listing) {
+            if directory.shard_split.is_some() || !directory.matches_listing_slots(group, &listing) {
                 return Ok(BackfillStage::Pending);
             }
             let foreign =

@@ -58,7 +58,7 @@ struct IdClaimPlan {
 impl IdClaimPlan {
     fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<OwnedId>) -> Self {
         let book = books.shard().book();
-        unused.retain(|object| !object.kind.exists_in(book, object.id));
+        unused.retain(|object| !object.kind.is_known_to_book(book, object.id));
         let writes_records = directory.forwards_ids() || book.behaviour().forwards_ids_from_home_slots();
         let is_local = |object: &OwnedId| {
             directory.home_shard_of(object.id).0 == books.number() && books.needs_no_claim(object)
@@ -197,7 +197,7 @@ impl ShardRouter {
         let is_unused =
             |entry: &IdEntry<IdPresence>| matches!(entry.code, IdPresence::Absent | IdPresence::Forwarded);
         let are_orphaned = by_shard.keys().zip(&listings).all(|(group, listing)| {
-            directory.agrees_with(*group, listing) && listing.entries.iter().all(is_unused)
+            directory.matches_listing_slots(*group, listing) && listing.entries.iter().all(is_unused)
         });
         if are_orphaned { Ok(()) } else { Err(ServeError::Busy) }
     }
@@ -209,7 +209,8 @@ impl ShardRouter {
         mut claims: Vec<IdEntry<IdPresence>>,
     ) -> Result<(), ServeError> {
         let unused = proposer.group().read_local(move |machine| {
-            claims.retain(|claim| !claim.object.kind.exists_in(machine.shard().book(), claim.object.id));
+            claims
+                .retain(|claim| !claim.object.kind.is_known_to_book(machine.shard().book(), claim.object.id));
             claims
         });
         let unused = unused.await?;

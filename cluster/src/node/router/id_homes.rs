@@ -26,17 +26,17 @@ impl Directory {
 
     /// Returns the shard that serves an owner's objects. The cluster must be initialised.
     pub(crate) fn shard_of_owner(&self, owner: OwningCustomer) -> GroupId {
-        owner.slot().and_then(|slot| self.shard_of(slot)).unwrap_or(GroupId(1))
+        owner.slot().and_then(|slot| self.shard_of_slot(slot)).unwrap_or(GroupId(1))
     }
 
     /// Returns the shard that serves an id's home slot. The cluster must be initialised.
     pub(crate) fn home_shard_of(&self, id: u128) -> GroupId {
-        self.shard_of(home_slot(id)).unwrap_or(GroupId(1))
+        self.shard_of_slot(home_slot(id)).unwrap_or(GroupId(1))
     }
 
     /// Returns whether a shard served the slots that this directory assigns to it when it produced a listing.
     /// Otherwise a split is in progress, and an id that the listing lacks may be on the new shard.
-    pub(crate) fn agrees_with(&self, group: GroupId, listing: &IdListing) -> bool {
+    pub(crate) fn matches_listing_slots(&self, group: GroupId, listing: &IdListing) -> bool {
         listing.slots == 0 || listing.slots == self.slot_count(group)
     }
 }
@@ -83,7 +83,10 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
         let request = PeerRequest::Submit(PackedCommand { kind, body });
-        Ok(Arc::new(Caller::cluster()).scope(self.request(group, &request, deadline)).await?.bytes)
+        Ok(Arc::new(Caller::cluster_internal())
+            .run_in_scope(self.request_from_leader(group, &request, deadline))
+            .await?
+            .bytes)
     }
 
     /// Sends a query about ids to a shard's leader.
@@ -93,7 +96,7 @@ impl ShardRouter {
         query: ShardQuery,
         deadline: Instant,
     ) -> Result<IdListing, ServeError> {
-        let response = self.request(group, &PeerRequest::Read(query), deadline).await?;
+        let response = self.request_from_leader(group, &PeerRequest::Read(query), deadline).await?;
         IdListing::decode(&response.bytes).ok_or_else(malformed_response)
     }
 }

@@ -6,7 +6,7 @@ use super::read_authorisation::{AuthorisedRead, is_read};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
-use crate::node::access::reauthorise;
+use crate::node::access::reauthorise_peer_caller;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
@@ -49,8 +49,11 @@ impl ShardRouter {
     /// so that retrying is pointless.
     pub(super) fn quorum_rejection(&self, group: GroupId) -> Option<ServeError> {
         let directory = self.directory();
-        let replicas =
-            if group == GroupId::DIRECTORY { &directory.keepers } else { &directory.shard(group)?.holders };
+        let replicas = if group == GroupId::DIRECTORY {
+            &directory.keepers
+        } else {
+            &directory.shard_entry(group)?.holders
+        };
         no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::Unavailable)
     }
 
@@ -78,7 +81,8 @@ impl ShardRouter {
 
     /// Encodes a request in the same way for a peer that uses `protocol`.
     pub(super) fn encode_request_for(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
-        peer_request.encode_for(protocol, self.uses_log_time().then(|| self.clocks.log_time().latest()))
+        peer_request
+            .encode_for_protocol(protocol, self.uses_log_time().then(|| self.clocks.log_time().latest()))
     }
 
     async fn serve_peer(&self, group: GroupId, peer_request: PeerRequest) -> Result<Bytes, ServeError> {
@@ -108,17 +112,22 @@ impl ShardRouter {
 
     /// Fetches a node's report of its current and past status. Returns `None` if the node's release does not
     /// support reports.
-    pub(crate) async fn report_of(
+    pub(crate) async fn fetch_node_report(
         &self,
         node: NodeId,
         address: &str,
     ) -> Result<Option<NodeReport>, ServeError> {
         if node == self.node {
-            return Ok(self.recent_activity().report().await);
+            return Ok(self.recent_activity().build_node_report().await);
         }
-        let link = self.links.link(node, address, StreamKind::Forward);
-        let result =
-            fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Report.encode(), REPORT_TIMEOUT).await;
+        let link = self.links.link_to(node, address, StreamKind::Forward);
+        let result = fen_raft::forward_to_leader(
+            &link,
+            GroupId::DIRECTORY,
+            PeerRequest::Report.encode(),
+            REPORT_TIMEOUT,
+        )
+        .await;
         match peer_request::decode_response(
             result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
         ) {
@@ -188,13 +197,14 @@ impl ForwardHandler for ShardRouter {
                     Box::pin(router.serve_read(group, AuthorisedRead::parse(&context), *peer_request)).await
                 }
                 Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
-                    match reauthorise(&router.directory(), &caller_context, &peer_request) {
+                    match reauthorise_peer_caller(&router.directory(), &caller_context, &peer_request) {
                         Ok(()) => {
                             let caller = Caller::from_peer(LoggedIdentity::new(
                                 caller_context.caller,
                                 caller_context.grants_version,
                             ));
-                            Box::pin(Arc::new(caller).scope(router.serve_peer(group, *peer_request))).await
+                            Box::pin(Arc::new(caller).run_in_scope(router.serve_peer(group, *peer_request)))
+                                .await
                         }
                         Err(error) => Err(error),
                     }

@@ -64,7 +64,7 @@ impl ShardRouter {
         };
         for attempt in 0..QUOTA_ROUNDS_MAX {
             for demand in &demands {
-                Arc::new(Caller::cluster()).scope(self.run_round(group, demand)).await?;
+                Arc::new(Caller::cluster_internal()).run_in_scope(self.run_round(group, demand)).await?;
             }
             let response = self.submit_claiming_ids(proposer, command.clone()).await?;
             let Some(unmet) = unmet_demands(&response) else { return Ok(response) };
@@ -80,9 +80,10 @@ impl ShardRouter {
         let (directory, deadline) = (self.directory(), Instant::now() + QUOTA_ROUND_TIMEOUT);
         // Reading first also keeps the quotas of healthy shards intact while another shard is down.
         let read = QuotaCommand { product: demand.product, ballot: 0, grant: None };
-        let seen = self.send_to_all(&directory, read, deadline).await?;
+        let seen = self.send_quota_command_to_all(&directory, read, deadline).await?;
         let ballot = 1 + seen.iter().map(|response| response.ballot).max().unwrap_or(0);
-        let frozen = self.send_to_all(&directory, QuotaCommand { ballot, ..read }, deadline).await?;
+        let frozen =
+            self.send_quota_command_to_all(&directory, QuotaCommand { ballot, ..read }, deadline).await?;
         if !frozen.iter().all(|response| response.is_accepted) {
             return Ok(());
         }
@@ -98,7 +99,7 @@ impl ShardRouter {
     }
 
     /// Sends a command to all shards, and checks that together they serve every customer.
-    async fn send_to_all(
+    async fn send_quota_command_to_all(
         &self,
         directory: &Directory,
         command: QuotaCommand,
@@ -121,7 +122,7 @@ impl ShardRouter {
     ) -> Result<QuotaResponse, ServeError> {
         let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
         let request = PeerRequest::Submit(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
-        let response = self.request(group, &request, deadline).await.map_err(|error| {
+        let response = self.request_from_leader(group, &request, deadline).await.map_err(|error| {
             if error.is_unavailable() {
                 ServeError::Unavailable(format!("cannot check the limits of the loan product: {error}"))
             } else {

@@ -9,7 +9,7 @@
 
 use super::ShardRouter;
 use crate::error::ServeError;
-use crate::node::access::forbidden;
+use crate::node::access::forbidden_error;
 use crate::peer_request::{CallerContext, PeerRequest};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation, Permission, Principal, ShardGrants};
@@ -41,7 +41,7 @@ pub(super) fn is_read(request: &PeerRequest) -> bool {
 
 impl AuthorisedRead {
     /// Attaches the reader to a request for a peer.
-    pub(super) fn wrap(&self, request: &PeerRequest) -> PeerRequest {
+    pub(super) fn attach_to_request(&self, request: &PeerRequest) -> PeerRequest {
         let caller =
             Arc::from(format!("{}{PRINCIPAL_OPERATION_SEPARATOR}{}", self.principal, self.operation.name()));
         let context = CallerContext { caller, grants_version: self.grants_version };
@@ -58,12 +58,14 @@ impl AuthorisedRead {
         })
     }
 
-    fn check(&self, shard: u32, grants: &ShardGrants) -> Result<(), ServeError> {
+    fn recheck_against_grants(&self, shard: u32, grants: &ShardGrants) -> Result<(), ServeError> {
         if !grants.is_closed() || !grants.is_current_for(shard) || grants.version() <= self.grants_version {
             return Ok(());
         }
-        let permissions =
-            grants.permission_table().check_role(Some(&self.principal), self.operation).map_err(forbidden)?;
+        let permissions = grants
+            .permission_table()
+            .check_role(Some(&self.principal), self.operation)
+            .map_err(forbidden_error)?;
         if permissions.is_unrestricted(self.operation.permission()) {
             return Ok(());
         }
@@ -78,9 +80,9 @@ impl ShardRouter {
             return None;
         }
         let caller = Caller::current().filter(|caller| !caller.is_approved)?;
-        let operation = caller.details().operation?;
+        let operation = caller.lock_audit_details().operation?;
         let directory = self.directory();
-        let is_checked = directory.access.mode() == EnforcementMode::Closed
+        let is_checked = directory.access.enforcement_mode() == EnforcementMode::Closed
             && Behaviour::new(directory.behaviour).authorises_reads_on_shards()
             && matches!(
                 operation.permission(),
@@ -93,7 +95,10 @@ impl ShardRouter {
     /// Checks a read that this node's replica has just served, so its grants are at least as new as the data.
     pub(super) async fn check_read(&self, group: GroupId, read: AuthorisedRead) -> Result<(), ServeError> {
         let Some(proposer) = self.proposer(group) else { return Ok(()) };
-        proposer.group().read_local(move |machine| read.check(group.0, machine.books().grants())).await?
+        proposer
+            .group()
+            .read_local(move |machine| read.recheck_against_grants(group.0, machine.books().grants()))
+            .await?
     }
 }
 
@@ -117,17 +122,24 @@ mod tests {
             {"who":"person/scoped","roles":[{"role":"reader","scope":{"ledgers":[156]}}]}]}"#;
         let mut grants = ShardGrants::default();
         grants.apply(1, serde_json::from_str(update).unwrap());
-        assert!(matches!(read("revoked", 6).check(1, &grants), Err(ServeError::Forbidden(_))));
-        assert!(matches!(read("scoped", 6).check(1, &grants), Err(ServeError::Unavailable(_))));
-        assert!(read("full", 6).check(1, &grants).is_ok());
-        assert!(read("scoped", 7).check(1, &grants).is_ok());
-        assert!(read("just-granted", 8).check(1, &grants).is_ok());
+        assert!(matches!(
+            read("revoked", 6).recheck_against_grants(1, &grants),
+            Err(ServeError::Forbidden(_))
+        ));
+        assert!(matches!(
+            read("scoped", 6).recheck_against_grants(1, &grants),
+            Err(ServeError::Unavailable(_))
+        ));
+        assert!(read("full", 6).recheck_against_grants(1, &grants).is_ok());
+        assert!(read("scoped", 7).recheck_against_grants(1, &grants).is_ok());
+        assert!(read("just-granted", 8).recheck_against_grants(1, &grants).is_ok());
     }
 
     #[test]
     fn reader_survives_the_peer_encoding() {
         let (reader, request) = (read("service/reports", 3), PeerRequest::Read(ShardQuery::BusinessDate));
-        let Ok(PeerRequest::OnBehalfOf(context, inner)) = PeerRequest::decode(reader.wrap(&request).encode())
+        let Ok(PeerRequest::OnBehalfOf(context, inner)) =
+            PeerRequest::decode(reader.attach_to_request(&request).encode())
         else {
             panic!("the request has no caller")
         };

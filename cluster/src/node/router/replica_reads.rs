@@ -28,7 +28,7 @@ async fn catch_up<M: StateMachine>(
     let is_caught_up = |status: &fen_raft::GroupStatus| {
         index == 0 || status.applied.is_some_and(|position| position.index >= index)
     };
-    group.wait_for(timeout, is_caught_up).await?;
+    group.wait_for_status(timeout, is_caught_up).await?;
     Ok(())
 }
 
@@ -56,7 +56,7 @@ impl ShardRouter {
         }
         let proposer =
             self.proposer(group).ok_or_else(|| ServeError::Unavailable("it is not open yet".to_owned()))?;
-        let response = self.request(group, &PeerRequest::ReadIndex, deadline).await?;
+        let response = self.request_from_leader(group, &PeerRequest::ReadIndex, deadline).await?;
         catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
     }
 
@@ -85,7 +85,7 @@ impl ShardRouter {
             if matches!(error, ServeError::Busy | ServeError::Rejected(_) | ServeError::Forbidden(_))
                 || Instant::now() + NO_LEADER_RETRY_DELAY >= deadline
             {
-                return Err(error.in_shard(group));
+                return Err(error.attribute_to_shard(group));
             }
             tokio::time::sleep(NO_LEADER_RETRY_DELAY).await;
         }
@@ -108,7 +108,7 @@ impl ShardRouter {
                 return Ok(response);
             }
         }
-        Ok(self.request(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
+        Ok(self.request_from_leader(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
     }
 
     /// Picks a follower of a shard: this node, or else the one with the least lag.
@@ -177,7 +177,8 @@ impl ShardRouter {
 
     /// Waits until this replica has caught up with the leader's current state.
     pub(super) async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeError> {
-        let response = self.request(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
+        let response =
+            self.request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
         catch_up(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
     }
 }

@@ -21,14 +21,14 @@ impl ShardRouter {
 
     /// Returns the fence of the site that has taken over from this one, according to the archive or the
     /// cluster directory.
-    pub(crate) fn fence(&self) -> Option<SiteFence> {
-        self.directory.borrow().fence.clone().or_else(|| self.sites.fence())
+    pub(crate) fn site_fence(&self) -> Option<SiteFence> {
+        self.directory.borrow().fence.clone().or_else(|| self.sites.archive_fence())
     }
 
     /// Returns the reason why this site rejects writes, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
         let by_directory = self.directory.borrow().read_only_reason();
-        by_directory.or_else(|| self.sites.fence().map(|fence| fence.message()))
+        by_directory.or_else(|| self.sites.archive_fence().map(|fence| fence.rejection_message()))
     }
 
     /// Whether the fence is in effect on every shard. If it is, this node's log time is later than every write.
@@ -56,7 +56,9 @@ impl ShardRouter {
         }
         // The pulse is ordered after all writes in flight, and its response carries the leader's log time.
         let pulse = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
-        self.request(group, &pulse, deadline).await.is_ok_and(|response| fenced.contains(&response.leader))
+        self.request_from_leader(group, &pulse, deadline)
+            .await
+            .is_ok_and(|response| fenced.contains(&response.leader))
     }
 
     /// Rejects requests that would change the ledger while writes are disabled. Clock pulses are still

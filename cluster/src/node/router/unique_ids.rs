@@ -67,7 +67,7 @@ impl ShardRouter {
         query: &PeerRequest,
         deadline: Instant,
     ) -> Result<bool, ServeError> {
-        match IdState::decode(&self.request(other, query, deadline).await?.bytes) {
+        match IdState::decode(&self.request_from_leader(other, query, deadline).await?.bytes) {
             Some(IdState::Free) => Ok(true),
             Some(IdState::Announced) if local_group.0 < other.0 => Ok(false),
             Some(IdState::Announced | IdState::Taken) => Err(ServeError::Busy),

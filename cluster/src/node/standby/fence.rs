@@ -48,7 +48,7 @@ pub(super) fn write(
     value: &impl Serialize,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    files::put(disk, path, &encode(value), writer)
+    files::write_file_atomically(disk, path, &encode(value), writer)
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
@@ -84,7 +84,7 @@ pub(super) fn write_site_fence(
 }
 
 /// Returns the log time of a fenced cluster's last change, if it has recorded one.
-pub(super) fn stopped_at(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
+pub(super) fn read_stop_time(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
     read(disk, &cluster_dir(cluster).join(STOPPED_FILE_NAME))
 }
 
@@ -107,13 +107,13 @@ impl FenceWatch {
         Self { router, executor, archive, cluster }
     }
 
-    fn state(&self) -> &SiteState {
+    fn site_state(&self) -> &SiteState {
         self.router.sites()
     }
 
     /// Checks once, before any client is served.
     pub(crate) async fn check_at_startup(&self) {
-        if tokio::time::timeout(INITIAL_CHECK_TIMEOUT, self.check()).await.is_err() {
+        if tokio::time::timeout(INITIAL_CHECK_TIMEOUT, self.check_archive_for_fence()).await.is_err() {
             tracing::warn!(
                 "the log archive is not responding: cannot yet determine whether another site has \
                  taken over"
@@ -121,18 +121,20 @@ impl FenceWatch {
         }
     }
 
-    async fn check(&self) {
-        let Some(disk) = self.archive.clone().filter(|_| self.state().fence().is_none()) else { return };
+    async fn check_archive_for_fence(&self) {
+        let Some(disk) = self.archive.clone().filter(|_| self.site_state().archive_fence().is_none()) else {
+            return;
+        };
         let path = cluster_dir(self.cluster).join(FENCE_FILE_NAME);
         // An unavailable archive is reported by its writer.
         if let Ok(Ok(Some(fence))) =
             self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await
         {
             tracing::error!(
-                reason = fence.message(),
+                reason = fence.rejection_message(),
                 "site is fenced: this node has stopped serving clients"
             );
-            self.state().set_fence(fence);
+            self.site_state().set_fence(fence);
         }
     }
 
@@ -140,10 +142,12 @@ impl FenceWatch {
     pub(crate) async fn run(self) {
         let mut fenced_since = None;
         loop {
-            self.check().await;
+            self.check_archive_for_fence().await;
             let directory = self.router.directory();
-            if let Some(fence) =
-                self.state().fence().filter(|_| directory.is_initialised() && directory.fence.is_none())
+            if let Some(fence) = self
+                .site_state()
+                .archive_fence()
+                .filter(|_| directory.is_initialised() && directory.fence.is_none())
             {
                 let change = DirectoryChange::Site(Box::new(SiteChange::Fence(fence)));
                 if let Err(error) =
@@ -154,7 +158,7 @@ impl FenceWatch {
             }
             if directory.fence.is_some() {
                 let since = *fenced_since.get_or_insert_with(Instant::now);
-                if self.state().stopped_at() == 0 && since.elapsed() > FENCE_SETTLE_DELAY {
+                if self.site_state().stopped_at() == 0 && since.elapsed() > FENCE_SETTLE_DELAY {
                     self.record_stop_time().await;
                 }
             }
@@ -164,18 +168,18 @@ impl FenceWatch {
 
     /// Records the log time of this site's last change, only once even if the leader changes.
     async fn record_stop_time(&self) {
-        if !self.state().is_fence_confirmed() {
+        if !self.site_state().is_fence_confirmed() {
             if !self.router.all_shards_reject_writes(Instant::now() + FENCE_RECORD_TIMEOUT).await {
                 return;
             }
-            self.state().is_fence_confirmed.store(true, Ordering::Relaxed);
+            self.site_state().is_fence_confirmed.store(true, Ordering::Relaxed);
         }
         let Some(disk) = self.archive.clone() else { return };
         let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
         let (cluster, writer) = (self.cluster, self.router.node().0);
         let now = self.router.clocks().log_time().latest();
         let recorded = self.executor.run_blocking(move || {
-            let existing = stopped_at(&*disk, cluster)?;
+            let existing = read_stop_time(&*disk, cluster)?;
             if existing.is_none() && leads {
                 write(&*disk, &cluster_dir(cluster).join(STOPPED_FILE_NAME), &now, writer)?;
                 return Ok::<_, ArchiveError>(Some(now));
@@ -183,7 +187,7 @@ impl FenceWatch {
             Ok(existing)
         });
         if let Ok(Ok(Some(stop_time))) = recorded.await {
-            self.state().stopped_at.store(stop_time, Ordering::Relaxed);
+            self.site_state().stopped_at.store(stop_time, Ordering::Relaxed);
         }
     }
 }

@@ -114,7 +114,7 @@ impl StandbyReplicator {
         }
     }
 
-    fn state(&self) -> &SiteState {
+    fn site_state(&self) -> &SiteState {
         self.router.sites()
     }
 
@@ -126,7 +126,7 @@ impl StandbyReplicator {
             let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
             let error = if let Some(standby) = directory.standby.as_ref().filter(|_| leads) {
                 let error = self.run_round(standby, &directory).await.err().unwrap_or_default();
-                self.report(standby, &error).await;
+                self.report_progress(standby, &error).await;
                 error
             } else {
                 self.logs.clear();
@@ -135,15 +135,15 @@ impl StandbyReplicator {
             };
             if !error.is_empty() {
                 self.logs.clear();
-                if error != self.state().error() {
+                if error != self.site_state().replication_error() {
                     tracing::error!(fault = %error, "replication from the other site failed");
                 }
             }
             let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
-            self.state().set_error(error);
+            self.site_state().set_error(error);
             let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
             let data_loss = self.obstacle.as_ref().or(self.promotion_blocked.as_ref());
-            self.state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
+            self.site_state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
             if directory.standby.is_some() {
                 tokio::time::sleep(delay).await;
             } else if changes.changed().await.is_err() {
@@ -153,7 +153,7 @@ impl StandbyReplicator {
     }
 
     /// The followed cluster's archive and id.
-    fn source(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), String> {
+    fn open_source_archive(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), String> {
         let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(|error| error.to_string())?;
         if let Some(disk) = &self.archive {
             return Ok((disk.clone(), cluster));
@@ -166,7 +166,7 @@ impl StandbyReplicator {
 
     /// Runs one round, or returns an error message.
     async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), String> {
-        let (disk, cluster) = self.source(standby)?;
+        let (disk, cluster) = self.open_source_archive(standby)?;
         if let Some(split) = directory.active_split().filter(|split| !split.is_whole) {
             return self.finish_copy(split.shard.group).await;
         }
@@ -175,14 +175,18 @@ impl StandbyReplicator {
         if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
         {
             self.fence_other_site(&disk, cluster, standby, term).await?;
-            let stopped_at = self.stopped_at(&disk, cluster).await;
+            let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
             return self.take_over(standby, directory, stopped_at).await;
         }
         if !self.logs.keys().eq(standby.places.keys()) {
             let log = |(group, position): (&u32, &u64)| {
                 (
                     *group,
-                    ArchivedLogReader::after(LogOwner { cluster, group: *group }, *position, standby.reached),
+                    ArchivedLogReader::starting_after(
+                        LogOwner { cluster, group: *group },
+                        *position,
+                        standby.reached,
+                    ),
                 )
             };
             self.logs = standby.places.iter().map(log).collect();
@@ -222,7 +226,7 @@ impl StandbyReplicator {
         directory: &Directory,
         entered: bool,
     ) -> Result<(), String> {
-        let stopped_at = self.stopped_at(&disk, cluster).await;
+        let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
         let interval = self
             .run_blocking(move || log_archive::read_archive_interval(&*disk, cluster))
             .await
@@ -238,7 +242,7 @@ impl StandbyReplicator {
             since_activity: self.newest.1.elapsed(),
             since_progress: self.advanced_at.elapsed(),
         };
-        let decision = evidence.decide(standby.accepts_data_loss);
+        let decision = evidence.decide_promotion(standby.accepts_data_loss);
         let is_primary_gone = evidence.expects_nothing_more(standby.accepts_data_loss);
         self.promotion_blocked = None;
         if let Some((group, complete_until)) = self.awaited_split
@@ -252,7 +256,7 @@ impl StandbyReplicator {
             _ if standby.promoted_at.is_none() => {}
             // After new entries `standby` is out of date; the next round decides again.
             PromotionDecision::TakeOver if !entered && self.awaited_split.is_none() => {
-                let (disk, _) = self.source(standby)?;
+                let (disk, _) = self.open_source_archive(standby)?;
                 self.fence_other_site(&disk, cluster, standby, directory.term + 1).await?;
                 return self.take_over(standby, directory, stopped_at).await;
             }
@@ -263,14 +267,14 @@ impl StandbyReplicator {
     }
 
     /// The primary's confirmation of the fence, if it has arrived.
-    async fn stopped_at(&self, disk: &Arc<dyn Disk>, cluster: u128) -> Option<u64> {
+    async fn read_primary_stop_time(&self, disk: &Arc<dyn Disk>, cluster: u128) -> Option<u64> {
         let disk = disk.clone();
-        self.run_blocking(move || fence::stopped_at(&*disk, cluster)).await.ok().flatten()
+        self.run_blocking(move || fence::read_stop_time(&*disk, cluster)).await.ok().flatten()
     }
 
     /// Reports progress to the primary through its archive.
-    async fn report(&mut self, standby: &Standby, error: &str) {
-        let Ok((disk, cluster)) = self.source(standby) else { return };
+    async fn report_progress(&mut self, standby: &Standby, error: &str) {
+        let Ok((disk, cluster)) = self.open_source_archive(standby) else { return };
         if self.reported_at.elapsed() < REPORT_INTERVAL {
             return;
         }
@@ -331,7 +335,7 @@ impl StandbyReplicator {
 
     /// Returns each shard's position in the replicated log and the end of its feed.
     async fn shard_positions(&self, directory: &Directory) -> Result<BTreeMap<u32, (u64, String)>, String> {
-        let requests = directory.groups().map(async |shard| {
+        let requests = directory.all_shard_entries().map(async |shard| {
             Ok::<_, String>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
         });
         Ok(try_join_all(requests).await?.into_iter().collect())
@@ -340,7 +344,8 @@ impl StandbyReplicator {
     /// Has a shard's leader append entries, and returns the shard's new position and feed end.
     async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), String> {
         let request = PeerRequest::Follow(entries.encode());
-        let response = self.router.request(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
+        let response =
+            self.router.request_from_leader(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
         let response = response.map_err(|error| format!("shard {group}: {error}"))?;
         let (position, feed) = response.bytes.split_first_chunk().ok_or("malformed response from a shard")?;
         Ok((u64::from_le_bytes(*position), String::from_utf8_lossy(feed).into_owned()))
@@ -361,7 +366,7 @@ impl StandbyReplicator {
             for log in logs.values_mut() {
                 log.read_new(&*disk)?;
             }
-            let splits = SplitConstraints::of(&directory, &logs, abandoned);
+            let splits = SplitConstraints::from_logs(&directory, &logs, abandoned);
             let complete = |(group, log): (&u32, &ArchivedLogReader)| {
                 log.complete_until().max(splits.idle_until.get(group).map_or(0, |time| time + 1))
             };
@@ -369,12 +374,12 @@ impl StandbyReplicator {
             let until = complete_until.saturating_sub(1).min(reached.saturating_add(ROUND_SPAN_NS_MAX));
             let until = until.min(splits.limit.unwrap_or(u64::MAX));
             let parts = if until > reached {
-                logs.iter_mut().map(|(group, log)| (*group, log.take(until))).collect()
+                logs.iter_mut().map(|(group, log)| (*group, log.take_entries_until(until))).collect()
             } else {
                 BTreeMap::new()
             };
             // List the directories only if no entries arrived.
-            let has_any = !parts.is_empty() || logs.values().any(|log| log.exists_in(&*disk));
+            let has_any = !parts.is_empty() || logs.values().any(|log| log.has_archived_files(&*disk));
             Ok((logs, (until, complete_until), parts, splits, has_any))
         };
         let read = self.run_blocking(read).await;
@@ -411,7 +416,7 @@ impl StandbyReplicator {
         let gap = self.logs.iter().find_map(|(group, log)| {
             Some(format!(
                 "entry {} of {} is missing in the archive, and later ones are there",
-                log.gap()?,
+                log.gap_before_later_file()?,
                 name(*group)
             ))
         });
@@ -487,7 +492,13 @@ impl StandbyReplicator {
             let (reached, mut shard_positions) =
                 if is_last { (until, shard_positions.clone()) } else { (standby.reached, BTreeMap::new()) };
             shard_positions.insert(0, through);
-            self.change(SiteChange::Followed { after, places: shard_positions, reached, entries }).await?;
+            self.submit_site_change(SiteChange::Followed {
+                after,
+                places: shard_positions,
+                reached,
+                entries,
+            })
+            .await?;
             if is_last {
                 return Ok(());
             }
@@ -495,7 +506,7 @@ impl StandbyReplicator {
         }
     }
 
-    async fn change(&self, change: SiteChange) -> Result<(), String> {
+    async fn submit_site_change(&self, change: SiteChange) -> Result<(), String> {
         let change = DirectoryChange::Site(Box::new(change));
         let changed: Result<(), ServeError> =
             self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
@@ -519,7 +530,7 @@ impl StandbyReplicator {
             }
         }
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };
-        try_join_all(directory.groups().map(|shard| self.append(shard.group, end()))).await?;
+        try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;
         // The primary's feed may not know a shard that is still being created.
         let open = shard_positions.iter().filter(|(group, _)| directory.slot_count(GroupId(**group)) > 0);
         let feeds = open.map(|(group, (_, feed))| format!("{group}:{feed}"));
@@ -529,7 +540,7 @@ impl StandbyReplicator {
             None if self.fence_error.is_empty() => "it has not confirmed the fence".to_owned(),
             None => format!("the fence could not be written to its log archive: {}", self.fence_error),
         };
-        self.change(SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at }).await?;
+        self.submit_site_change(SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at }).await?;
         tracing::warn!(site = standby.site, "failover complete: this site has taken over");
         Ok(())
     }

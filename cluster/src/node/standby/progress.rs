@@ -26,7 +26,7 @@ pub(super) fn write(
     progress: &StandbyProgressReport,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    if log_archive::list(disk, &cluster_dir(cluster))?.is_empty() {
+    if log_archive::list_directory(disk, &cluster_dir(cluster))?.is_empty() {
         return Ok(());
     }
     let directory = cluster_dir(cluster).join(STANDBYS_DIR).join(HEXLOWER.encode(progress.site.as_bytes()));
@@ -36,9 +36,9 @@ pub(super) fn write(
 }
 
 /// All readable reports. An unreadable one confirms nothing, like a missing one.
-fn read_all(disk: &dyn Disk, cluster: u128) -> Vec<StandbyProgressReport> {
+fn read_progress_reports(disk: &dyn Disk, cluster: u128) -> Vec<StandbyProgressReport> {
     let directory = cluster_dir(cluster).join(STANDBYS_DIR);
-    let sites = log_archive::list(disk, &directory).unwrap_or_default();
+    let sites = log_archive::list_directory(disk, &directory).unwrap_or_default();
     sites
         .iter()
         .filter_map(|site| fence::read(disk, &directory.join(site).join(PROGRESS_FILE_NAME)).ok()?)
@@ -55,7 +55,7 @@ pub(super) async fn poll_standby_reports(
     let Some(archive) = archive else { return };
     loop {
         let disk = archive.clone();
-        let reports = executor.run_blocking(move || read_all(&*disk, cluster)).await;
+        let reports = executor.run_blocking(move || read_progress_reports(&*disk, cluster)).await;
         router.sites().set_standbys(reports.unwrap_or_default());
         tokio::time::sleep(POLL_INTERVAL).await;
     }

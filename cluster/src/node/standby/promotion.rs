@@ -49,7 +49,7 @@ pub(super) enum PromotionDecision {
 }
 
 impl PrimaryStateEvidence<'_> {
-    pub(super) fn decide(&self, accepts_data_loss: bool) -> PromotionDecision {
+    pub(super) fn decide_promotion(&self, accepts_data_loss: bool) -> PromotionDecision {
         match self.decide_without_loss() {
             // Files that are in transit get time to arrive, and the primary gets time to confirm.
             PromotionDecision::Blocked(_)
@@ -117,14 +117,14 @@ impl PrimaryStateEvidence<'_> {
 mod tests {
     use super::*;
 
-    const SECOND: u64 = 1_000_000_000;
+    const SECOND_NS: u64 = 1_000_000_000;
 
     /// A primary that has been silent for so many seconds since the fence was written.
-    fn silent_for(seconds: u64) -> PrimaryStateEvidence<'static> {
+    fn silent_primary_evidence(seconds: u64) -> PrimaryStateEvidence<'static> {
         let elapsed = Duration::from_secs(seconds);
         PrimaryStateEvidence {
-            reached: 100 * SECOND,
-            newest: 101 * SECOND,
+            reached: 100 * SECOND_NS,
+            newest: 101 * SECOND_NS,
             archive_interval: Some(Duration::from_secs(1)),
             since_fence: elapsed,
             since_activity: elapsed,
@@ -136,33 +136,35 @@ mod tests {
     #[test]
     fn a_confirmed_and_applied_stop_needs_no_wait() {
         assert_eq!(
-            PrimaryStateEvidence { stopped_at: Some(100 * SECOND), ..silent_for(0) }.decide(false),
+            PrimaryStateEvidence { stopped_at: Some(100 * SECOND_NS), ..silent_primary_evidence(0) }
+                .decide_promotion(false),
             PromotionDecision::TakeOver
         );
     }
 
     #[test]
     fn silence_is_measured_in_the_primarys_archive_interval() {
-        assert_eq!(silent_for(5).decide(false), PromotionDecision::Wait);
-        assert_eq!(silent_for(7).decide(false), PromotionDecision::TakeOver);
+        assert_eq!(silent_primary_evidence(5).decide_promotion(false), PromotionDecision::Wait);
+        assert_eq!(silent_primary_evidence(7).decide_promotion(false), PromotionDecision::TakeOver);
         assert_eq!(
-            PrimaryStateEvidence { archive_interval: None, ..silent_for(14) }.decide(false),
+            PrimaryStateEvidence { archive_interval: None, ..silent_primary_evidence(14) }
+                .decide_promotion(false),
             PromotionDecision::Wait
         );
     }
 
     #[test]
     fn known_loss_never_times_out_and_needs_acceptance() {
-        let long = silent_for(3_600);
+        let long = silent_primary_evidence(3_600);
         for evidence in [
             PrimaryStateEvidence { obstacle: Some("a gap"), ..long },
-            PrimaryStateEvidence { stopped_at: Some(102 * SECOND), ..long },
+            PrimaryStateEvidence { stopped_at: Some(102 * SECOND_NS), ..long },
             PrimaryStateEvidence { since_activity: Duration::ZERO, ..long },
             PrimaryStateEvidence { since_activity: Duration::from_mins(10), ..long },
-            PrimaryStateEvidence { newest: 200 * SECOND, ..long },
+            PrimaryStateEvidence { newest: 200 * SECOND_NS, ..long },
         ] {
-            assert!(matches!(evidence.decide(false), PromotionDecision::Blocked(_)));
-            assert_eq!(evidence.decide(true), PromotionDecision::TakeOver);
+            assert!(matches!(evidence.decide_promotion(false), PromotionDecision::Blocked(_)));
+            assert_eq!(evidence.decide_promotion(true), PromotionDecision::TakeOver);
         }
     }
 }

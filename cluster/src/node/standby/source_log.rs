@@ -9,7 +9,7 @@ use crate::log_time::LogPrefixScanner;
 use crate::node::log_archive::{self, ArchivePosition, VerifiedLogChain, group_dir, log_time_of};
 use fen_raft::{CommittedEntry, GroupId};
 use fen_store::disk::Disk;
-use fen_store::log_archive::{ArchiveError, LogOwner, LogRange, directory_of};
+use fen_store::log_archive::{ArchiveError, LogOwner, LogRange, range_directory};
 use std::collections::VecDeque;
 use std::io;
 
@@ -44,7 +44,7 @@ pub(super) struct ArchivedLogReader {
 
 impl ArchivedLogReader {
     /// Creates a reader positioned after entry `last`, at which all logs have reached the log time `reached`.
-    pub(super) fn after(owner: LogOwner, last: u64, reached: u64) -> Self {
+    pub(super) fn starting_after(owner: LogOwner, last: u64, reached: u64) -> Self {
         Self {
             owner,
             buffered: VecDeque::new(),
@@ -53,7 +53,7 @@ impl ArchivedLogReader {
             latest: reached,
             complete_until: 0,
             has_gap: false,
-            chain: VerifiedLogChain::after(GroupId(owner.group), last, reached),
+            chain: VerifiedLogChain::starting_after(GroupId(owner.group), last, reached),
             has_read_files: false,
             newest: 0,
             blocked: None,
@@ -77,7 +77,7 @@ impl ArchivedLogReader {
     }
 
     /// The missing entry, if a later file exists. Without one, the end of the log is merely late.
-    pub(super) fn gap(&self) -> Option<u64> {
+    pub(super) fn gap_before_later_file(&self) -> Option<u64> {
         self.has_later_file.then_some(self.next)
     }
 
@@ -95,7 +95,7 @@ impl ArchivedLogReader {
         GroupId(self.owner.group)
     }
 
-    fn time_of(&self, entry: &CommittedEntry) -> u64 {
+    fn entry_log_time(&self, entry: &CommittedEntry) -> u64 {
         entry.entry_batch().map_or(0, |entry_batch| log_time_of(self.group(), &entry_batch))
     }
 
@@ -105,12 +105,12 @@ impl ArchivedLogReader {
         let reached = ArchivePosition::read(disk, self.owner)?;
         self.blocked = None;
         if !self.has_read_files
-            && let Some(file) = self.file_with(disk, self.next - 1)?
+            && let Some(file) = self.find_file_with_entry(disk, self.next - 1)?
         {
             self.append(disk, &file)?;
         }
         while self.blocked.is_none() && self.buffered_bytes < READ_AHEAD_BYTES_MAX {
-            let Some(file) = self.file_with(disk, self.next)? else { break };
+            let Some(file) = self.find_file_with_entry(disk, self.next)? else { break };
             self.append(disk, &file)?;
         }
         self.newest = self.newest.max(self.complete_until).max(reached.map_or(0, |reached| reached.time));
@@ -118,11 +118,11 @@ impl ArchivedLogReader {
         self.has_gap = is_at_end && reached.is_some_and(|reached| reached.next > self.next);
         self.has_later_file = match reached.filter(|_| self.has_gap) {
             Some(reached) => {
-                self.file_with(disk, reached.next - 1)?.is_some_and(|file| file.first > self.next)
+                self.find_file_with_entry(disk, reached.next - 1)?.is_some_and(|file| file.first > self.next)
             }
             None => false,
         };
-        let applies = |reached: &ArchivePosition| reached.applies_at(self.next, self.has_read_files);
+        let applies = |reached: &ArchivePosition| reached.is_valid_for_reader(self.next, self.has_read_files);
         if let Some(reached) = reached.filter(applies).filter(|_| self.blocked.is_none()) {
             self.complete_until = self.complete_until.max(reached.time);
         }
@@ -156,7 +156,7 @@ impl ArchivedLogReader {
         self.has_read_files = true;
         for entry in read.entries {
             if entry.position.index == self.next {
-                self.complete_until = self.complete_until.max(self.time_of(&entry));
+                self.complete_until = self.complete_until.max(self.entry_log_time(&entry));
                 self.next += 1;
                 self.buffered_bytes += entry.body.len();
                 self.buffered.push_back(entry);
@@ -166,14 +166,14 @@ impl ArchivedLogReader {
     }
 
     /// Returns whether the archive contains any file of this log, old or new.
-    pub(super) fn exists_in(&self, disk: &dyn Disk) -> bool {
+    pub(super) fn has_archived_files(&self, disk: &dyn Disk) -> bool {
         disk.list(&group_dir(self.owner)).is_ok_and(|names| !names.is_empty())
     }
 
     /// The file that holds an entry.
-    fn file_with(&self, disk: &dyn Disk, index: u64) -> Result<Option<LogRange>, ArchiveError> {
-        let subdirectory = group_dir(self.owner).join(directory_of(index));
-        let names = log_archive::list(disk, &subdirectory)?;
+    fn find_file_with_entry(&self, disk: &dyn Disk, index: u64) -> Result<Option<LogRange>, ArchiveError> {
+        let subdirectory = group_dir(self.owner).join(range_directory(index));
+        let names = log_archive::list_directory(disk, &subdirectory)?;
         let ranges = names.iter().filter_map(|name| LogRange::parse_name(name));
         let containing = ranges.filter(|(first, last)| (*first..=*last).contains(&index));
         let furthest = containing.max_by_key(|(_, last)| *last);
@@ -181,20 +181,20 @@ impl ArchivedLogReader {
     }
 
     /// Returns the entries that have not been released, each with the earliest cut that includes it.
-    pub(super) fn buffered(&self) -> impl Iterator<Item = (u64, &CommittedEntry)> {
+    pub(super) fn buffered_entries(&self) -> impl Iterator<Item = (u64, &CommittedEntry)> {
         self.buffered.iter().scan(self.latest, |latest, entry| {
-            *latest = self.time_of(entry).max(*latest);
+            *latest = self.entry_log_time(entry).max(*latest);
             Some((*latest, entry))
         })
     }
 
     /// Releases the entries up to the log time `until`.
-    pub(super) fn take(&mut self, until: u64) -> Vec<CommittedEntry> {
+    pub(super) fn take_entries_until(&mut self, until: u64) -> Vec<CommittedEntry> {
         let mut cut = LogPrefixScanner::new(until, self.latest);
         let mut latest = self.latest;
         let taken = self.buffered.iter().take_while(|entry| {
-            let time = self.time_of(entry);
-            let is_taken = cut.includes(time);
+            let time = self.entry_log_time(entry);
+            let is_taken = cut.admit_next_entry(time);
             if is_taken {
                 latest = latest.max(time);
             }
@@ -212,45 +212,58 @@ impl ArchivedLogReader {
 mod tests {
     use super::*;
     use crate::entry_batch::EntryBatchPacker;
-    use crate::node::log_archive::path_of;
+    use crate::node::log_archive::range_file_path;
     use fen_store::disk::MemoryDisk;
     use fen_store::log_archive as files;
 
-    const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
+    const SAMPLE_LOG_OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
     /// Writes an archive file of entries with the given log times.
     fn write_file(disk: &MemoryDisk, first: u64, times: &[u64]) {
-        let bodies: Vec<_> = times.iter().map(|time| EntryBatchPacker::default().finish_at(*time)).collect();
-        let entry =
-            |(index, (body, time))| files::Entry { index, term: 1, kind: 2, timestamp: 5, time, body };
+        let bodies: Vec<_> =
+            times.iter().map(|time| EntryBatchPacker::default().finish_with_log_time(*time)).collect();
+        let entry = |(index, (body, time))| files::ArchivedLogEntry {
+            index,
+            term: 1,
+            kind: 2,
+            timestamp: 5,
+            time,
+            body,
+        };
         let entries: Vec<_> = (first..)
             .zip(bodies.iter().map(|body| &body[..]).zip(times.iter().copied()))
             .map(entry)
             .collect();
-        let (range, bytes) = files::encode(OWNER, &entries);
-        let path = path_of(OWNER, &range);
+        let (range, bytes) = files::encode(SAMPLE_LOG_OWNER, &entries);
+        let path = range_file_path(SAMPLE_LOG_OWNER, &range);
         disk.create_dir(path.parent().unwrap()).unwrap();
-        files::put(disk, &path, &bytes, 1).unwrap();
+        files::write_file_atomically(disk, &path, &bytes, 1).unwrap();
     }
 
-    fn indexes(entries: &[CommittedEntry]) -> Vec<u64> {
+    fn entry_indexes(entries: &[CommittedEntry]) -> Vec<u64> {
         entries.iter().map(|entry| entry.position.index).collect()
     }
 
     #[test]
     fn entries_are_released_by_time_and_late_files_are_awaited() {
         let disk = MemoryDisk::new();
-        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
         log.read_new(&disk).unwrap();
-        assert_eq!((log.complete_until(), log.last_released(), log.exists_in(&disk)), (0, 4, false));
+        assert_eq!((log.complete_until(), log.last_released(), log.has_archived_files(&disk)), (0, 4, false));
         write_file(&disk, 3, &[10, 20, 30, 45, 40, 50]);
         write_file(&disk, 12, &[90]);
         log.read_new(&disk).unwrap();
-        assert_eq!((log.complete_until(), indexes(&log.take(40)), log.last_released()), (50, vec![5], 5));
-        assert!(log.exists_in(&disk));
+        assert_eq!(
+            (log.complete_until(), entry_indexes(&log.take_entries_until(40)), log.last_released()),
+            (50, vec![5], 5)
+        );
+        assert!(log.has_archived_files(&disk));
         // The third entry takes the later time of the second, which precedes it.
-        assert_eq!((indexes(&log.take(44)), indexes(&log.take(45))), (vec![], vec![6, 7]));
-        ArchivePosition { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
+        assert_eq!(
+            (entry_indexes(&log.take_entries_until(44)), entry_indexes(&log.take_entries_until(45))),
+            (vec![], vec![6, 7])
+        );
+        ArchivePosition { next: 12, time: 80 }.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
         assert_eq!(
             (log.complete_until(), log.missing_entry_index()),
@@ -260,7 +273,7 @@ mod tests {
         write_file(&disk, 9, &[60, 70, 75]);
         log.read_new(&disk).unwrap();
         assert_eq!(
-            (log.complete_until(), indexes(&log.take(89)), log.last_released()),
+            (log.complete_until(), entry_indexes(&log.take_entries_until(89)), log.last_released()),
             (90, vec![8, 9, 10, 11], 11)
         );
         assert_eq!(log.missing_entry_index(), None);
@@ -269,28 +282,31 @@ mod tests {
     #[test]
     fn a_gap_is_distinguished_from_a_late_last_file() {
         let disk = MemoryDisk::new();
-        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
         write_file(&disk, 5, &[30]);
-        ArchivePosition { next: 8, time: 60 }.write(&disk, OWNER, 1).unwrap();
+        ArchivePosition { next: 8, time: 60 }.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
-        assert_eq!((log.missing_entry_index(), log.gap(), log.newest_log_time()), (Some(6), None, 60));
+        assert_eq!(
+            (log.missing_entry_index(), log.gap_before_later_file(), log.newest_log_time()),
+            (Some(6), None, 60)
+        );
         write_file(&disk, 7, &[50]);
         log.read_new(&disk).unwrap();
-        assert_eq!(log.gap(), Some(6));
+        assert_eq!(log.gap_before_later_file(), Some(6));
     }
 
     #[test]
     fn entries_before_a_corrupt_file_are_still_returned() {
         let disk = MemoryDisk::new();
-        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
         write_file(&disk, 5, &[30]);
         write_file(&disk, 6, &[40]);
-        let path = path_of(OWNER, &LogRange { first: 6, last: 6, time: 0, bytes: 0 });
-        assert!(disk.flip(&path, 100, 1));
+        let path = range_file_path(SAMPLE_LOG_OWNER, &LogRange { first: 6, last: 6, time: 0, bytes: 0 });
+        assert!(disk.flip_bit(&path, 100, 1));
         log.read_new(&disk).unwrap();
         assert!(log.blocked_reason().is_some());
-        assert_eq!((log.complete_until(), indexes(&log.take(99))), (30, vec![5]));
-        assert!(disk.flip(&path, 100, 1));
+        assert_eq!((log.complete_until(), entry_indexes(&log.take_entries_until(99))), (30, vec![5]));
+        assert!(disk.flip_bit(&path, 100, 1));
         log.read_new(&disk).unwrap();
         assert_eq!((log.blocked_reason(), log.complete_until()), (None, 40));
     }
@@ -299,12 +315,12 @@ mod tests {
     fn an_archive_of_another_history_is_not_followed() {
         let disk = MemoryDisk::new();
         // The standby has entry 4 by time 20. In this archive, entry 4 was written later.
-        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
         write_file(&disk, 3, &[10, 25]);
         write_file(&disk, 5, &[30]);
-        ArchivePosition { next: 6, time: 60 }.write(&disk, OWNER, 1).unwrap();
+        ArchivePosition { next: 6, time: 60 }.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
         assert!(log.blocked_reason().is_some());
-        assert_eq!((log.complete_until(), indexes(&log.take(99))), (0, vec![]));
+        assert_eq!((log.complete_until(), entry_indexes(&log.take_entries_until(99))), (0, vec![]));
     }
 }

@@ -29,7 +29,7 @@ pub(super) struct SplitConstraints {
 
 impl SplitConstraints {
     /// `abandoned` is the new shard of a split that the primary will never finish.
-    pub(super) fn of(
+    pub(super) fn from_logs(
         directory: &Directory,
         logs: &BTreeMap<u32, ArchivedLogReader>,
         abandoned: Option<u32>,
@@ -38,21 +38,21 @@ impl SplitConstraints {
         let (Some(standby), Some(log)) = (&directory.standby, logs.get(&0)) else { return outlook };
         let (undecided, mut behaviour) = (directory.undecided_split(), directory.behaviour);
         outlook.awaited = undecided.filter(|_| undecided != abandoned);
-        for (time, entry) in log.buffered() {
+        for (time, entry) in log.buffered_entries() {
             let Some(Ok(change)) = entry.entry_batch().map(|batch| DirectoryChange::decode(&batch.body))
             else {
                 continue;
             };
             behaviour = behaviour.max(activated_behaviour(&change));
-            match SplitEvent::of(&change) {
+            match SplitEvent::from_change(&change) {
                 Some(SplitEvent::Requested) if !Behaviour::new(behaviour).balances_replicas() => {
-                    outlook.block(
+                    outlook.block_at_time(
                         time.saturating_sub(1),
                         "the other site has added a shard before `fen cluster upgrade`",
                     );
                 }
                 Some(SplitEvent::Release { group, .. }) if group >= directory.next_shard() => {
-                    outlook.stop_at(time.max(standby.reached + 1));
+                    outlook.limit_to_time(time.max(standby.reached + 1));
                 }
                 Some(SplitEvent::Copied(copy)) => {
                     outlook.idle_until.entry(copy.group).or_insert(time);
@@ -65,30 +65,30 @@ impl SplitConstraints {
             }
         }
         if outlook.awaited.is_some() {
-            outlook.stop_at(standby.reached);
+            outlook.limit_to_time(standby.reached);
         }
         if let Some(copy) = outlook.copy {
-            let mut parent = logs.get(&copy.parent).into_iter().flat_map(ArchivedLogReader::buffered);
+            let mut parent = logs.get(&copy.parent).into_iter().flat_map(ArchivedLogReader::buffered_entries);
             if standby.places.get(&copy.parent).is_none_or(|position| *position > copy.at) {
                 outlook.copy = None;
-                outlook.block(
+                outlook.block_at_time(
                     standby.reached,
                     "the other site has completed a split that this site had abandoned",
                 );
             } else if let Some((time, _)) = parent.find(|(_, entry)| entry.position.index == copy.at) {
                 // The site is then at a consistent cut for as long as the copy takes.
-                outlook.stop_at(time.max(standby.reached + 1));
+                outlook.limit_to_time(time.max(standby.reached + 1));
             }
         }
         outlook
     }
 
-    fn stop_at(&mut self, time: u64) {
+    fn limit_to_time(&mut self, time: u64) {
         self.limit = Some(self.limit.map_or(time, |limit| limit.min(time)));
     }
 
-    fn block(&mut self, time: u64, reason: &str) {
-        self.stop_at(time);
+    fn block_at_time(&mut self, time: u64, reason: &str) {
+        self.limit_to_time(time);
         self.obstacle.get_or_insert_with(|| format!("{reason}: {REINITIALISE_STANDBY_HINT}"));
     }
 }

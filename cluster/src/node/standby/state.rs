@@ -25,7 +25,7 @@ pub(crate) struct SiteState {
 
 impl SiteState {
     /// Returns the fence found in the archive, if any.
-    pub(crate) fn fence(&self) -> Option<SiteFence> {
+    pub(crate) fn archive_fence(&self) -> Option<SiteFence> {
         self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -34,7 +34,7 @@ impl SiteState {
     }
 
     /// Returns the current replication error.
-    pub(crate) fn error(&self) -> String {
+    pub(crate) fn replication_error(&self) -> String {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -50,7 +50,7 @@ impl SiteState {
         *self.data_loss.lock().unwrap_or_else(PoisonError::into_inner) = reason;
     }
 
-    pub(super) fn standbys(&self) -> Vec<StandbyProgressReport> {
+    pub(super) fn standby_reports(&self) -> Vec<StandbyProgressReport> {
         self.standbys.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

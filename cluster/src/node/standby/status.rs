@@ -13,7 +13,7 @@ impl NodeContext {
             site: standby.site.clone(),
             cluster: standby.cluster.clone(),
             behind_ms: self.router.clocks().system_time().saturating_sub(standby.reached) / 1_000_000,
-            fault: self.router.sites().error(),
+            fault: self.router.sites().replication_error(),
             is_taking_over: standby.promoted_at.is_some(),
             reached: standby.reached,
             data_loss: self.router.sites().data_loss(),
@@ -34,7 +34,7 @@ impl NodeContext {
         };
         self.router
             .sites()
-            .standbys()
+            .standby_reports()
             .into_iter()
             .filter(|progress| progress.is_recent(now))
             .map(status)
@@ -43,7 +43,7 @@ impl NodeContext {
 
     /// Returns the fence status, if another site has taken over from this one.
     pub(crate) fn fence_status(&self) -> Option<wire::FenceStatus> {
-        let fence = self.router.fence()?;
+        let fence = self.router.site_fence()?;
         Some(wire::FenceStatus {
             site: fence.site,
             term: fence.term,

@@ -49,6 +49,6 @@ impl ShardLedger {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
             return Ok(Some(open.transfer.amount));
         }
-        Ok(self.find(requested.id)?.map(|record| record.amount))
+        Ok(self.find_transfer_record(requested.id)?.map(|record| record.amount))
     }
 }

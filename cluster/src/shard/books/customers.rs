@@ -17,7 +17,7 @@ pub(crate) struct CustomerView {
 }
 
 impl CustomerView {
-    pub(crate) fn serves(&self, slot: Slot) -> bool {
+    pub(crate) fn serves_slot(&self, slot: Slot) -> bool {
         self.served.as_ref().is_none_or(|served| served.has(slot))
     }
 }

@@ -54,10 +54,10 @@ impl ShardLedger {
         let mut part = CutPart { clock: self.shard.book().clock().get(), in_flight, ..CutPart::default() };
         match content {
             CutContent::Lines => {
-                let balance: TrialBalance = self.accounts().filter(is_summed).collect();
+                let balance: TrialBalance = self.served_accounts().filter(is_summed).collect();
                 part.lines = balance.into_lines().iter().map(reports::line_message).collect();
             }
-            CutContent::Totals => part.totals = sum_by_ledger(self.accounts().filter(is_summed)),
+            CutContent::Totals => part.totals = sum_by_ledger(self.served_accounts().filter(is_summed)),
             CutContent::Accounts => {
                 let found = requested.iter().filter_map(|id| self.shard.book().account(*id));
                 listed.extend(found.map(|account| self.account_view(account)));
@@ -103,7 +103,7 @@ impl ShardLedger {
                     || as_submitted(record).debit_account_id.get() == wide(transfer.payer))
         };
         let leg_id = if transfer.has_one_record { id } else { step_id(id, Step::Leg) };
-        let Some(leg) = self.find(leg_id)?.filter(is_leg) else {
+        let Some(leg) = self.find_transfer_record(leg_id)?.filter(is_leg) else {
             return Ok(with(Amount::ZERO, Amount::ZERO));
         };
         if !leg.flags.contains(TransferFlags::PENDING) {
@@ -123,7 +123,7 @@ impl ShardLedger {
         let mut id = transfer;
         loop {
             id = step_id(id, Step::LegEnd);
-            let record = self.find(id)?;
+            let record = self.find_transfer_record(id)?;
             if record.is_none_or(|record| record.is_transfer() && record.pending_id == leg) {
                 return Ok(record);
             }

@@ -162,8 +162,8 @@ impl ShardLedger {
     }
 
     /// Returns the details of the given pending transfers that are open on this shard.
-    pub(crate) fn reservations(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
-        pendings.iter().map(|pending| ReservationDetails::of(*pending, self)).collect()
+    pub(crate) fn reservation_details(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
+        pendings.iter().map(|pending| ReservationDetails::look_up_open(*pending, self)).collect()
     }
 
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
@@ -184,11 +184,11 @@ impl ShardLedger {
             return Ok(None);
         }
         #[cfg(feature = "planted")]
-        if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::GrantsOfGateway) {
+        if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::GrantsOfGateway) {
             return Ok(None);
         }
         let retry = || Some(Bytes::from_static(WRONG_SHARD));
-        Ok(match self.authorize(callers, number, body)? {
+        Ok(match self.authorize_command(callers, number, body)? {
             Some(_) if !self.grants.is_current_for(self.number) => retry(),
             None | Some(Ok(())) => None,
             Some(Err(_)) if grants_version > self.grants.version() => retry(),
@@ -198,7 +198,7 @@ impl ShardLedger {
     }
 
     /// Authorises a command. Returns `None` for the cluster's internal commands.
-    fn authorize(
+    fn authorize_command(
         &self,
         callers: &RequesterAndApprover,
         number: u16,
@@ -209,19 +209,19 @@ impl ShardLedger {
             let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
             // Payments ordered by a book are made by the cluster itself.
             let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED));
-            return Ok((!is_ordered).then(|| self.admit(callers, records)));
+            return Ok((!is_ordered).then(|| self.authorize_with_check(callers, records)));
         }
         if number > kind::RESERVE_ON_SOURCE {
             return Ok(None);
         }
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
-                Ok(LoanCommand::Orders(orders)) => {
-                    Some(self.admit(callers, |authoriser| authoriser.check_loan_events(&orders)))
-                }
+                Ok(LoanCommand::Orders(orders)) => Some(
+                    self.authorize_with_check(callers, |authoriser| authoriser.check_loan_events(&orders)),
+                ),
                 // The cluster also closes days on its own, once an operator has requested it.
                 Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
-                    Some(self.admit(callers, |authoriser| {
+                    Some(self.authorize_with_check(callers, |authoriser| {
                         authoriser.holders.check_role(authoriser.principal, Operation::CloseDay).map(|_| ())
                     }))
                 }
@@ -235,14 +235,14 @@ impl ShardLedger {
             | Command::CreateTransfersWithBalances(_)
             | Command::OpenAccounts(_)
             | Command::SetLimits(_)
-            | Command::EndChains(_) => Some(self.admit(callers, records)),
+            | Command::EndChains(_) => Some(self.authorize_with_check(callers, records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // Gateways never accept a settlement or a security message from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
-                Ok(AgreementCommand::Orders(orders)) => {
-                    Some(self.admit(callers, |authoriser| authoriser.check_agreements(&orders)))
-                }
-                Ok(AgreementCommand::Lend(loans)) => Some(self.admit(callers, |authoriser| {
+                Ok(AgreementCommand::Orders(orders)) => Some(
+                    self.authorize_with_check(callers, |authoriser| authoriser.check_agreements(&orders)),
+                ),
+                Ok(AgreementCommand::Lend(loans)) => Some(self.authorize_with_check(callers, |authoriser| {
                     let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
                     authoriser.check_agreements(&decisions)?;
                     let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
@@ -260,7 +260,7 @@ impl ShardLedger {
         })
     }
 
-    fn admit(
+    fn authorize_with_check(
         &self,
         callers: &RequesterAndApprover,
         check: impl Fn(CommandAuthoriser<'_>) -> Result<(), AccessDenial>,
@@ -282,7 +282,7 @@ impl ShardLedger {
 
     /// Returns the per-event amounts that a command would add to a user's daily total, and the customer
     /// limits that it would set.
-    pub(super) fn usage_of(&self, number: u16, body: &[u8]) -> CommandUsage {
+    pub(super) fn command_usage(&self, number: u16, body: &[u8]) -> CommandUsage {
         let mut usage_of = CommandUsage::default();
         if self.caller.name.is_empty()
             || !self.grants.is_closed()
@@ -294,21 +294,22 @@ impl ShardLedger {
         match number {
             book::LOANS if has_daily_limit => {
                 if let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) {
-                    usage_of.moved = indexed(moved_by_orders(&orders, self));
+                    usage_of.moved = index_amounts_by_event(moved_by_orders(&orders, self));
                 }
             }
             book::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::Orders(orders)) => {
                     usage_of.moved = if has_daily_limit {
-                        indexed(moved_by_agreements(&orders, self))
+                        index_amounts_by_event(moved_by_agreements(&orders, self))
                     } else {
                         Vec::new()
                     };
-                    usage_of.limits = orders.iter().filter_map(|order| self.limits_of(order)).collect();
+                    usage_of.limits =
+                        orders.iter().filter_map(|order| self.customer_limits_set_by(order)).collect();
                 }
                 Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
                     let orders: Vec<LoanOrder> = loans.into_iter().map(|loan| loan.order).collect();
-                    usage_of.moved = indexed(moved_by_orders(&orders, self));
+                    usage_of.moved = index_amounts_by_event(moved_by_orders(&orders, self));
                 }
                 Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
             },
@@ -318,7 +319,7 @@ impl ShardLedger {
             | book::OPEN_ACCOUNTS
                 if has_daily_limit =>
             {
-                usage_of.moved = indexed(moved_by_records(number, body, self));
+                usage_of.moved = index_amounts_by_event(moved_by_records(number, body, self));
             }
             book::END_CHAINS if has_daily_limit => usage_of.moved = moved_by_ends(body, self),
             _moves_nothing => {}
@@ -328,7 +329,7 @@ impl ShardLedger {
 
     /// Returns the customer whose limits a command sets, and whether they then count as teller-set: a teller
     /// sets them and the customer had no limits or teller-set ones.
-    fn limits_of(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
+    fn customer_limits_set_by(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
         let (principal, customer) =
             (self.parsed_caller.1.requester.as_ref()?, owning_customer_id(order.account_id));
@@ -374,7 +375,9 @@ impl ShardLedger {
         match number {
             kind::RESERVE_ON_SOURCE | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
                 for event in steps::borrow_aligned_records::<Transfer>(body).map_err(invalid_entry)? {
-                    if self.cross_shard_transfers.get(event.id).is_none() && self.find(event.id)?.is_none() {
+                    if self.cross_shard_transfers.get(event.id).is_none()
+                        && self.find_transfer_record(event.id)?.is_none()
+                    {
                         return Ok(false);
                     }
                 }
@@ -398,7 +401,7 @@ fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
         kind::RESERVE_ON_SOURCE => {
             let results = steps::decode_step_results(response).unwrap_or_default();
             let is_new = |progress| {
-                !matches!(progress, steps::Disposition::AlreadyInFlight | steps::Disposition::Known)
+                !matches!(progress, steps::EventDisposition::AlreadyInFlight | steps::EventDisposition::Known)
             };
             results.into_iter().map(|(result, progress)| result.status == 0 && is_new(progress)).collect()
         }
@@ -435,7 +438,7 @@ pub(super) struct CommandUsage {
 }
 
 /// Indexes a list that has one amount per event.
-fn indexed(moved: Vec<MovedAmount>) -> Vec<(usize, MovedAmount)> {
+fn index_amounts_by_event(moved: Vec<MovedAmount>) -> Vec<(usize, MovedAmount)> {
     moved.into_iter().enumerate().collect()
 }
 
@@ -519,8 +522,9 @@ impl CommandFacts for ShardLedger {
 
     fn limits_changed(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
         let existing = self.record_of_customer(account);
-        let limits = |record: &CustomerRecord| (record.ledger, limits_of(record));
-        let is_limited = |record: &&CustomerRecord| limits_of(record).iter().any(Option::is_some);
+        let limits = |record: &CustomerRecord| (record.ledger, customer_limit_amounts(record));
+        let is_limited =
+            |record: &&CustomerRecord| customer_limit_amounts(record).iter().any(Option::is_some);
         if existing.as_ref().map(limits) == Some(limits(record)) {
             return Vec::new();
         }
@@ -581,10 +585,10 @@ fn relaxes_customer_restrictions(earlier: &CustomerRecord, later: &CustomerRecor
             .is_some_and(|before| after.is_none_or(|after| after > before || earlier.ledger != later.ledger))
     };
     later.state.number() < earlier.state.number()
-        || limits_of(earlier).into_iter().zip(limits_of(later)).any(is_raised)
+        || customer_limit_amounts(earlier).into_iter().zip(customer_limit_amounts(later)).any(is_raised)
 }
 
-fn limits_of(record: &CustomerRecord) -> [Option<Amount>; 4] {
+fn customer_limit_amounts(record: &CustomerRecord) -> [Option<Amount>; 4] {
     [record.day_max, record.year_max, record.balance_max, record.owed_max]
 }
 

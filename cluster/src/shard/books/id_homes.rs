@@ -53,8 +53,8 @@ impl ShardLedger {
     /// Returns the object if this shard serves it.
     fn served_object(&self, kind: IdKind, id: u128) -> Option<OwnedId> {
         let book = self.shard.book();
-        let account = kind.account_in(book, id).filter(|account| book.accounts().serves(*account))?;
-        let owner = OwningCustomer::of(account);
+        let account = kind.account_of_object(book, id).filter(|account| book.accounts().serves(*account))?;
+        let owner = OwningCustomer::from_account(account);
         // A split copies the bank's own objects, but only the first shard serves them.
         (owner != OwningCustomer::BANK || self.number == 1).then_some(OwnedId { kind, id, owner })
     }
@@ -70,7 +70,7 @@ impl ShardLedger {
     }
 
     /// Wraps entries as the response to a query.
-    pub(crate) fn listing(&self, entries: Vec<IdEntry<IdPresence>>) -> IdListing {
+    pub(crate) fn build_id_listing(&self, entries: Vec<IdEntry<IdPresence>>) -> IdListing {
         IdListing {
             stage: self.id_records.stage(),
             has_more: false,
@@ -85,7 +85,7 @@ impl ShardLedger {
         let end = start.saturating_add(OBJECTS_PER_PAGE);
         let entries = self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::Here));
         let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.shard.book(), end).is_some());
-        IdListing { has_more, ..self.listing(entries.collect()) }
+        IdListing { has_more, ..self.build_id_listing(entries.collect()) }
     }
 
     /// Iterates over the served objects of all kinds in a range of positions.
@@ -99,7 +99,7 @@ impl ShardLedger {
     pub(super) fn apply_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
         if number == ADVANCE_BACKFILL_STAGE {
             let stage = body.first().copied().and_then(BackfillStage::from_number);
-            self.id_records.advance_to(stage.ok_or_else(|| invalid_entry("unknown stage"))?);
+            self.id_records.advance_backfill_stage(stage.ok_or_else(|| invalid_entry("unknown stage"))?);
             return Ok(Bytes::new());
         }
         let changes = id_entries::decode::<ForwardingRecordChange>(body);
@@ -128,7 +128,8 @@ impl ShardLedger {
         }
         new_ids::ids_created_by_command(number, body).iter().all(|object| {
             let is_moving = leaving.is_some_and(|leaving| leaving.slots.has(home_slot(object.id)));
-            !(is_moving || self.id_records.conflicts_with(object)) || object.kind.exists_in(book, object.id)
+            !(is_moving || self.id_records.conflicts_with(object))
+                || object.kind.is_known_to_book(book, object.id)
         })
     }
 
@@ -153,6 +154,6 @@ impl ShardLedger {
                 self.id_records.apply(&IdEntry::new(object, ForwardingRecordChange::Register));
             }
         }
-        self.id_records.retain(&served);
+        self.id_records.retain_served_slots(&served);
     }
 }

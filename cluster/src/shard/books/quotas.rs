@@ -81,8 +81,9 @@ impl ShardLedger {
     /// may not suffice, returns the command's response instead.
     pub(super) fn enforce_quotas(&mut self, number: u16, body: &[u8]) -> Result<Vec<ProductId>, Bytes> {
         let (demands, book) = (self.quota_demands(number, body), self.shard.book());
-        let is_unmet =
-            |demand: &&QuotaDemand| !self.lending_quotas.covers(demand, book.product_usage(demand.product));
+        let is_unmet = |demand: &&QuotaDemand| {
+            !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product))
+        };
         let unmet: Vec<&QuotaDemand> = demands.iter().filter(is_unmet).collect();
         if !unmet.is_empty() {
             let mut response = vec![NEEDS_QUOTA_RESPONSE_TAG];

@@ -3,7 +3,7 @@
 
 use super::{ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
-use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -34,7 +34,7 @@ impl ShardLedger {
             let Some(open) = open else {
                 results.push((
                     PackedResult { timestamp: self.shard.book().clock(), status: 0 },
-                    Disposition::Known,
+                    EventDisposition::Known,
                 ));
                 continue;
             };
@@ -43,13 +43,17 @@ impl ShardLedger {
             let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
             if open.has_one_record() {
                 let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
-                decisions.add(results.len(), open.initiator(), clearing::decided(&open.transfer, amount));
+                decisions.add(
+                    results.len(),
+                    open.initiator_index(),
+                    clearing::decided(&open.transfer, amount),
+                );
                 self.cross_shard_transfers.remove(decision.id);
             } else {
                 self.decide_hold(decision, status, open.is_reservation(), &mut settles)?;
                 self.settled.push((TransferMilestone::Decision, decision.id, result));
             }
-            results.push((result, Disposition::Final));
+            results.push((result, EventDisposition::Final));
         }
         self.settle_holds(proposal, settles)?;
         self.settle_sent(proposal, &decisions, &mut results)?;
@@ -71,7 +75,7 @@ impl ShardLedger {
         let is_pending = self.shard.book().pendings().get(decision.id).is_some();
         if status == Status::Created && is_reservation {
             let stage = if is_pending { CrossShardStage::Reserved } else { CrossShardStage::Voiding };
-            self.cross_shard_transfers.advance(decision.id, stage, Amount::ZERO);
+            self.cross_shard_transfers.advance_stage(decision.id, stage, Amount::ZERO);
             return Ok(());
         }
         if is_pending {
@@ -108,7 +112,7 @@ impl ShardLedger {
         &mut self,
         proposal: u64,
         decisions: &SentDecisions,
-        results: &mut [(PackedResult, Disposition)],
+        results: &mut [(PackedResult, EventDisposition)],
     ) -> io::Result<()> {
         let mut first = 0;
         for same_caller in decisions.callers.chunk_by(|left, right| left == right) {

@@ -2,7 +2,7 @@
 //! void of such a reservation. `settlement.rs` applies the target shard's decision. See `cross_shard_transfer.rs`.
 
 use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry};
-use crate::shard::cross_shard_transfer::steps::{self, Disposition};
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -141,22 +141,25 @@ impl ShardLedger {
                 || outcomes.next().ok_or_else(|| invalid_entry("every event must have an outcome"));
             let (outcome, state) = match step {
                 SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => {
-                    (waiting_outcome, Disposition::RetryAfterDecision)
+                    (waiting_outcome, EventDisposition::RetryAfterDecision)
                 }
                 // Already decided, or just rejected, so no notification will follow.
-                SourceStep::Wait(_) => (waiting_outcome, Disposition::RetryNow),
-                SourceStep::NeedsCode => {
-                    (Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome }, Disposition::NeedsCode)
-                }
+                SourceStep::Wait(_) => (waiting_outcome, EventDisposition::RetryNow),
+                SourceStep::NeedsCode => (
+                    Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome },
+                    EventDisposition::NeedsCode,
+                ),
                 SourceStep::Reject(status) => {
-                    (Outcome { status: *status, ..waiting_outcome }, Disposition::Final)
+                    (Outcome { status: *status, ..waiting_outcome }, EventDisposition::Final)
                 }
-                SourceStep::Plain => (next()?.1, Disposition::Final),
-                SourceStep::Send(target) => self.on_sent(event, (*target, caller), next()?.1)?,
-                SourceStep::Reserve(target) => self.on_reserved(event, *target, next()?.1)?,
+                SourceStep::Plain => (next()?.1, EventDisposition::Final),
+                SourceStep::Send(target) => {
+                    self.handle_payment_outcome(event, (*target, caller), next()?.1)?
+                }
+                SourceStep::Reserve(target) => self.handle_reservation_outcome(event, *target, next()?.1)?,
                 SourceStep::End => {
                     let (end, outcome) = next()?;
-                    self.on_resolved(end, outcome)?
+                    self.handle_post_or_void_outcome(end, outcome)?
                 }
             };
             let result = PackedResult { timestamp: outcome.timestamp, status: outcome.status.number() };
@@ -270,7 +273,7 @@ impl ShardLedger {
     }
 
     /// Returns the spending rule of a paying account, if it has one.
-    fn rule_of(&self, payer: AccountId) -> Option<&SpendingRule> {
+    fn spending_rule_of(&self, payer: AccountId) -> Option<&SpendingRule> {
         let book = self.shard.book();
         if !book.purposes().has_any() {
             return None;
@@ -279,13 +282,13 @@ impl ShardLedger {
     }
 
     fn has_rule(&self, payer: AccountId) -> bool {
-        self.rule_of(payer).is_some()
+        self.spending_rule_of(payer).is_some()
     }
 
     /// Returns whether the payer's rule needs the code of the payee's account to allow the payment.
     fn needs_payee_code(&self, requested: &Transfer) -> bool {
         let payee = requested.credit_account_id;
-        self.rule_of(requested.debit_account_id)
+        self.spending_rule_of(requested.debit_account_id)
             .filter(|_| !steps::pays_due_receivable(requested))
             .is_some_and(|rule| !rule.payee_codes.is_empty() && !rule.payees.contains(&payee))
     }
@@ -297,7 +300,7 @@ impl ShardLedger {
 
     /// Returns whether a transfer exists and did not cross shards.
     fn exists_as_local(&self, id: TransferId) -> io::Result<bool> {
-        Ok(self.find(id)?.is_some_and(|record| !is_clearing(record.credit_account_id)))
+        Ok(self.find_transfer_record(id)?.is_some_and(|record| !is_clearing(record.credit_account_id)))
     }
 
     /// Returns the id of the reservation that replaced this one when a split separated payer and payee.
@@ -306,7 +309,7 @@ impl ShardLedger {
             return Ok(pending);
         }
         let hold = step_id(pending, Step::Hold);
-        Ok(if self.find(hold)?.is_some() { hold } else { pending })
+        Ok(if self.find_transfer_record(hold)?.is_some() { hold } else { pending })
     }
 
     /// If a post or void names the payee of a cross-shard transfer, returns the clearing account that
@@ -325,19 +328,19 @@ impl ShardLedger {
         {
             return Ok(None);
         }
-        let hold = self.find(end.pending_id)?;
+        let hold = self.find_transfer_record(end.pending_id)?;
         Ok(hold
             .map(|hold| hold.credit_account_id)
             .filter(|account| is_clearing(*account) && *account != payee))
     }
 
     /// Handles the outcome of reserving a payment to another shard.
-    fn on_sent(
+    fn handle_payment_outcome(
         &mut self,
         event: &Transfer,
         (target, caller): (u32, u32),
         outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, Disposition)> {
+    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
         let (requested, _) = steps::unmark_cross_shard(event)
             .ok_or_else(|| invalid_entry("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
@@ -347,12 +350,12 @@ impl ShardLedger {
             let amount = reservation.map_or(requested.amount, |pending| pending.transfer.amount);
             let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };
             self.cross_shard_transfers.insert(CrossShardTransfer::single_record(requested, target, caller));
-            return Ok((outcome, Disposition::InFlight));
+            return Ok((outcome, EventDisposition::InFlight));
         }
         if outcome.status == Status::Exists || outcome.status.means_id_is_used() {
             return self.on_duplicate_send(&requested, outcome);
         }
-        Ok((outcome, Disposition::Final))
+        Ok((outcome, EventDisposition::Final))
     }
 
     /// Handles a payment whose id already exists: it is in flight, it predates single-record payments, or the
@@ -362,7 +365,7 @@ impl ShardLedger {
         &self,
         requested: &Transfer,
         outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, Disposition)> {
+    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
             let existing = steps::without_ledger_initiated_flag(&open.transfer);
             let existing =
@@ -370,56 +373,59 @@ impl ShardLedger {
             let status =
                 fen_book::first_difference(&steps::without_ledger_initiated_flag(requested), &existing);
             let state = if status.is_none() && open.stage() == CrossShardStage::Out {
-                Disposition::AlreadyInFlight
+                EventDisposition::AlreadyInFlight
             } else {
-                Disposition::Final
+                EventDisposition::Final
             };
             return Ok((Outcome { status: status.unwrap_or(Status::Exists), ..outcome }, state));
         }
-        let record = self.find(requested.id)?.filter(|record| {
+        let record = self.find_transfer_record(requested.id)?.filter(|record| {
             record.flags.contains(TransferFlags::PENDING) && is_clearing(record.credit_account_id)
         });
-        Ok(record.map_or((outcome, Disposition::Final), |record| {
+        Ok(record.map_or((outcome, EventDisposition::Final), |record| {
             match fen_book::first_difference(
                 &build_source_reservation(requested, record.credit_account_id),
                 &record,
             ) {
-                None => (Outcome { timestamp: record.timestamp, status: Status::Exists }, Disposition::Known),
-                Some(status) => (Outcome { status, ..outcome }, Disposition::Final),
+                None => {
+                    (Outcome { timestamp: record.timestamp, status: Status::Exists }, EventDisposition::Known)
+                }
+                Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
             }
         }))
     }
 
     /// Handles the outcome of a cross-shard reservation.
-    fn on_reserved(
+    fn handle_reservation_outcome(
         &mut self,
         event: &Transfer,
         target: u32,
         outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, Disposition)> {
+    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
         let (requested, _) = steps::unmark_cross_shard(event)
             .ok_or_else(|| invalid_entry("a cross-shard reservation must have a target"))?;
         let requested = &requested;
         if outcome.status == Status::Created {
-            let hold =
-                self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?;
+            let hold = self
+                .find_transfer_record(requested.id)?
+                .ok_or_else(|| invalid_entry("a reservation must have a record"))?;
             let (amount, timestamp) = (hold.amount, hold.timestamp);
             self.cross_shard_transfers.insert(CrossShardTransfer::new_reserved(
                 Transfer { amount, timestamp, ..*requested },
                 target,
             ));
-            return Ok((outcome, Disposition::InFlight));
+            return Ok((outcome, EventDisposition::InFlight));
         }
         let outcome = self.match_moved_payee(requested, outcome)?;
         if outcome.status != Status::Exists {
-            return Ok((outcome, Disposition::Final));
+            return Ok((outcome, EventDisposition::Final));
         }
         Ok(match self.cross_shard_transfers.get(requested.id) {
-            None => (outcome, Disposition::Known),
+            None => (outcome, EventDisposition::Known),
             Some(open) => match fen_book::first_difference(requested, &open.transfer) {
-                Some(status) => (Outcome { status, ..outcome }, Disposition::Final),
-                None if open.stage() == CrossShardStage::Out => (outcome, Disposition::AlreadyInFlight),
-                None => (outcome, Disposition::Final),
+                Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
+                None if open.stage() == CrossShardStage::Out => (outcome, EventDisposition::AlreadyInFlight),
+                None => (outcome, EventDisposition::Final),
             },
         })
     }
@@ -434,7 +440,8 @@ impl ShardLedger {
         if outcome.status != Status::ExistsWithDifferentCreditAccountId {
             return Ok(outcome);
         }
-        let record = self.find(requested.id)?.filter(|record| is_clearing(record.credit_account_id));
+        let record =
+            self.find_transfer_record(requested.id)?.filter(|record| is_clearing(record.credit_account_id));
         Ok(record.map_or(outcome, |record| {
             match fen_book::first_difference(
                 &build_source_reservation(requested, record.credit_account_id),
@@ -447,22 +454,23 @@ impl ShardLedger {
     }
 
     /// Handles the outcome of posting or voiding a cross-shard reservation.
-    fn on_resolved(
+    fn handle_post_or_void_outcome(
         &mut self,
         end: &Transfer,
         outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, Disposition)> {
+    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
         if outcome.status == Status::Created {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-            let record =
-                self.find(end.id)?.ok_or_else(|| invalid_entry("a post or void must have a record"))?;
+            let record = self
+                .find_transfer_record(end.id)?
+                .ok_or_else(|| invalid_entry("a post or void must have a record"))?;
             let stage = if posts { CrossShardStage::Posting } else { CrossShardStage::Voiding };
             let amount = if posts { record.amount } else { Amount::ZERO };
-            self.cross_shard_transfers.advance(end.pending_id, stage, amount);
-            return Ok((outcome, Disposition::InFlight));
+            self.cross_shard_transfers.advance_stage(end.pending_id, stage, amount);
+            return Ok((outcome, EventDisposition::InFlight));
         }
         let is_retry = outcome.status == Status::Exists;
-        Ok((outcome, if is_retry { Disposition::AlreadyInFlight } else { Disposition::Final }))
+        Ok((outcome, if is_retry { EventDisposition::AlreadyInFlight } else { EventDisposition::Final }))
     }
 
     /// Applies a command for receipts or chain resolution. These do not support cross-shard transfers, so the

@@ -70,7 +70,7 @@ const CLOSING_FLAGS: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferF
 impl ShardLedger {
     /// Turns this ledger into the initial copy for another shard.
     #[must_use]
-    pub fn copied_for(mut self, number: u32) -> Self {
+    pub fn into_copy_for_shard(mut self, number: u32) -> Self {
         self.number = number;
         self.apply_slot_ownership();
         self
@@ -175,7 +175,7 @@ impl ShardLedger {
             };
             carried.push((
                 super::source::build_source_reservation(&requested, account),
-                CrossShardTransfer::new_reserved(requested, target).with_source(source),
+                CrossShardTransfer::new_reserved(requested, target).with_source_shard(source),
             ));
         }
         self.open_clearing(proposal, &clearing)?;
@@ -197,10 +197,10 @@ impl ShardLedger {
                 continue;
             }
             let timestamp = self
-                .find(hold.id)?
+                .find_transfer_record(hold.id)?
                 .ok_or_else(|| invalid_entry("a reservation must have a record"))?
                 .timestamp;
-            self.cross_shard_transfers.insert(cross_shard.reserved_at(timestamp));
+            self.cross_shard_transfers.insert(cross_shard.into_reserved(timestamp));
         }
         self.post_in_chunks(proposal, &voids)?;
         Ok(())
@@ -258,10 +258,10 @@ impl ShardLedger {
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
         let contested = self.cross_shard_transfers.contested_ids();
-        let dropped = self.cross_shard_transfers.retain(|cross_shard| {
+        let dropped = self.cross_shard_transfers.update_or_remove(|cross_shard| {
             served
                 .holds(cross_shard.transfer.debit_account_id)
-                .then(|| cross_shard.with_source(cross_shard.source(source)))
+                .then(|| cross_shard.with_source_shard(cross_shard.source_shard(source)))
         });
         self.shard.forget_sent(&dropped);
         self.burn_moved_ids(proposal, &contested)?;
@@ -356,7 +356,7 @@ impl ShardLedger {
         let contested = self.cross_shard_transfers.contested_ids();
         let moved = self
             .cross_shard_transfers
-            .retain(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
+            .update_or_remove(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
         self.shard.forget_sent(&moved);
         self.burn_moved_ids(proposal, &contested)?;
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);

@@ -81,7 +81,7 @@ impl ShardLedger {
         };
         let mut aborted = BTreeMap::new();
         for transfer in requested {
-            if self.find(id(transfer))?.is_none() {
+            if self.find_transfer_record(id(transfer))?.is_none() {
                 aborted.insert(id(transfer), PaymentStep::GivenUp);
             }
         }
@@ -117,7 +117,7 @@ impl ShardLedger {
             return Ok(LegDecision::new(requested.id, status, Amount::ZERO));
         }
         let rejected = |status| LegDecision::new(requested.id, status, Amount::ZERO);
-        Ok(match self.find(id)? {
+        Ok(match self.find_transfer_record(id)? {
             Some(record) if record.flags.contains(TransferFlags::BURNED) => {
                 rejected(stored_rejection(&record))
             }
@@ -161,7 +161,7 @@ impl ShardLedger {
     /// # Errors
     /// Returns an error if the history cannot be read.
     pub fn leg_decision(&self, transfer: TransferId, leg: TransferId) -> io::Result<Option<LegDecision>> {
-        let Some(record) = self.find(leg)? else { return Ok(None) };
+        let Some(record) = self.find_transfer_record(leg)? else { return Ok(None) };
         if record.is_transfer() {
             return Ok(Some(LegDecision::new(transfer, Status::Created, record.amount)));
         }
@@ -174,7 +174,7 @@ impl ShardLedger {
             id: step_id(end.id, Step::LegEnd),
             pending_id: step_id(end.id, Step::Leg),
             amount: end.amount,
-            flags: if end.posts() {
+            flags: if end.is_post() {
                 TransferFlags::POST_PENDING_TRANSFER
             } else {
                 TransferFlags::VOID_PENDING_TRANSFER
@@ -212,11 +212,11 @@ pub(super) fn build_target_leg(requested: &Transfer, clearing: AccountId) -> Tra
 
 #[cfg(feature = "planted")]
 fn inject_bugs(leg: Transfer, proposal: u64) -> Transfer {
-    use fen_raft::mutations::{Bug, is_injected};
-    if is_injected(Bug::LostInClearing) {
+    use fen_raft::mutations::{InjectableBug, is_injected};
+    if is_injected(InjectableBug::LostInClearing) {
         return Transfer { amount: Amount::new(leg.amount.get().max(2) - 1), ..leg };
     }
     // The injected bug derives the id from the time of the request.
     let id = TransferId::new(leg.id.get() ^ u128::from(proposal >> 20));
-    if is_injected(Bug::LegTwice) { Transfer { id, ..leg } } else { leg }
+    if is_injected(InjectableBug::LegTwice) { Transfer { id, ..leg } } else { leg }
 }

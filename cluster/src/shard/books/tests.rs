@@ -9,7 +9,7 @@ mod operations;
 
 use super::split_command::{SplitCommand, kind as split_order};
 use super::*;
-use crate::shard::cross_shard_transfer::steps::{Disposition, LegEnd, kind};
+use crate::shard::cross_shard_transfer::steps::{EventDisposition, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::CrossShardStage;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
@@ -27,15 +27,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-const CNY: LedgerCode = LedgerCode::new(156);
-const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
+const BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 /// One of the bank's own accounts that must not be overdrawn.
 const NO_OVERDRAFT_BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 2);
-const SECOND: u64 = 1_000_000_000;
-const CUSTOMERS: u128 = 12;
-const PRODUCT: u128 = 7;
+const SECOND_NS: u64 = 1_000_000_000;
+const CUSTOMER_COUNT: u128 = 12;
+const PRODUCT_ID: u128 = 7;
 
-fn customer(number: u128) -> AccountId {
+fn customer_account_id(number: u128) -> AccountId {
     AccountId::new((number + 1) << 64 | 1)
 }
 
@@ -61,7 +61,7 @@ fn staying_slots() -> Slots {
     slots
 }
 
-fn shard_on(disk: &Arc<dyn Disk>, dir: &str) -> (PageStore, Arc<Journal>) {
+fn create_shard_storage(disk: &Arc<dyn Disk>, dir: &str) -> (PageStore, Arc<Journal>) {
     let (checkpoint, journal) = (Path::new(dir).join("checkpoint"), Path::new(dir).join("journal"));
     disk.create_dir(&checkpoint).unwrap();
     disk.create_dir(&journal).unwrap();
@@ -74,22 +74,22 @@ fn shard_on(disk: &Arc<dyn Disk>, dir: &str) -> (PageStore, Arc<Journal>) {
 /// Makes the copy that a replica of the child starts from.
 fn copy_for_child_shard(books: &mut ShardLedger, number: u32) -> ShardLedger {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let (mut store, journal) = shard_on(&disk, "copy");
+    let (mut store, journal) = create_shard_storage(&disk, "copy");
     let (header, mut pages) = books.shard_mut().freeze(SegmentNumber::FIRST);
     while let Some(more) = books.shard_mut().take_frozen(64) {
         pages.extend(more);
     }
-    let mut draft = store.draft().unwrap();
+    let mut draft = store.begin_draft().unwrap();
     for page in pages {
-        draft.put(PageId { table: page.table.number(), page: page.page }, &page.bytes).unwrap();
+        draft.put_page(PageId { table: page.table.number(), page: page.page }, &page.bytes).unwrap();
     }
     draft.finish(header.as_bytes()).unwrap();
     let mut crossings = CrossShardTable::default();
-    for page in books.cross_shard_transfers().pages() {
+    for page in books.cross_shard_transfers().to_checkpoint_pages() {
         crossings.restore(&page).unwrap();
     }
     let mut ownership = crate::shard::slot_ownership::OwnershipPages::default();
-    for page in books.slot_ownership().unwrap().pages() {
+    for page in books.slot_ownership().unwrap().to_checkpoint_pages() {
         ownership.push_page(&page).unwrap();
     }
     ShardLedger::new(
@@ -101,28 +101,40 @@ fn copy_for_child_shard(books: &mut ShardLedger, number: u32) -> ShardLedger {
 }
 
 /// A bank with one or two shards.
-struct Bank {
+struct TestBank {
     shards: Vec<ShardLedger>,
     now: u64,
     submitted: BTreeMap<TransferId, Transfer>,
 }
 
-impl Bank {
+impl TestBank {
     fn new() -> Self {
-        let (store, journal) = shard_on(&(Arc::new(MemoryDisk::new()) as Arc<dyn Disk>), "first");
+        let (store, journal) = create_shard_storage(&(Arc::new(MemoryDisk::new()) as Arc<dyn Disk>), "first");
         let first =
             ShardLedger::new(1, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None);
-        let mut bank = Self { shards: vec![first], now: SECOND, submitted: BTreeMap::new() };
+        let mut bank = Self { shards: vec![first], now: SECOND_NS, submitted: BTreeMap::new() };
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let account =
-            |id, flags| Account { id, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
-        let mut accounts = vec![account(BANK, AccountFlags::NONE), account(NO_OVERDRAFT_BANK_ACCOUNT, flags)];
-        accounts.extend((0..CUSTOMERS).map(|number| account(customer(number), flags)));
+            |id, flags| Account { id, ledger: CNY_LEDGER, code: Code::new(1), flags, ..Account::default() };
+        let mut accounts =
+            vec![account(BANK_ACCOUNT, AccountFlags::NONE), account(NO_OVERDRAFT_BANK_ACCOUNT, flags)];
+        accounts.extend((0..CUSTOMER_COUNT).map(|number| account(customer_account_id(number), flags)));
         bank.apply(0, book_kind::CREATE_ACCOUNTS, accounts.as_bytes());
-        for number in 0..CUSTOMERS {
-            assert_eq!(bank.pay(pay(100 + number, BANK, customer(number), 100_000)), Status::Created);
+        for number in 0..CUSTOMER_COUNT {
+            assert_eq!(
+                bank.submit_transfer(sample_transfer(
+                    100 + number,
+                    BANK_ACCOUNT,
+                    customer_account_id(number),
+                    100_000
+                )),
+                Status::Created
+            );
         }
-        assert_eq!(bank.pay(pay(200, BANK, NO_OVERDRAFT_BANK_ACCOUNT, 500)), Status::Created);
+        assert_eq!(
+            bank.submit_transfer(sample_transfer(200, BANK_ACCOUNT, NO_OVERDRAFT_BANK_ACCOUNT, 500)),
+            Status::Created
+        );
         bank
     }
 
@@ -138,7 +150,7 @@ impl Bank {
     }
 
     /// Submits a transfer, post or void, and returns the final status that its client would receive.
-    fn pay(&mut self, event: Transfer) -> Status {
+    fn submit_transfer(&mut self, event: Transfer) -> Status {
         let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
         let shard = usize::from(self.shards.len() > 1 && moving_slots().has(owning_slot(&original).unwrap()));
         let payee = self.home_shard_index(original.credit_account_id);
@@ -150,25 +162,25 @@ impl Bank {
         let response = self.apply(shard, kind::RESERVE_ON_SOURCE, sent.as_bytes());
         let (result, state) = steps::decode_step_results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
-        let decided = self.settle();
+        let decided = self.run_cross_shard_steps();
         match state {
-            Disposition::InFlight if is_cross_shard => decided.get(&event.id).copied().unwrap(),
-            Disposition::Known => Status::Exists,
-            Disposition::Final
-            | Disposition::InFlight
-            | Disposition::AlreadyInFlight
-            | Disposition::RetryAfterDecision
-            | Disposition::RetryNow
-            | Disposition::NeedsCode => status,
+            EventDisposition::InFlight if is_cross_shard => decided.get(&event.id).copied().unwrap(),
+            EventDisposition::Known => Status::Exists,
+            EventDisposition::Final
+            | EventDisposition::InFlight
+            | EventDisposition::AlreadyInFlight
+            | EventDisposition::RetryAfterDecision
+            | EventDisposition::RetryNow
+            | EventDisposition::NeedsCode => status,
         }
     }
 
     /// Runs all pending cross-shard steps and returns the decisions.
-    fn settle(&mut self) -> BTreeMap<TransferId, Status> {
+    fn run_cross_shard_steps(&mut self) -> BTreeMap<TransferId, Status> {
         let mut decided = BTreeMap::new();
         for source in (0..self.shards.len()).cycle().take(2 * self.shards.len()) {
             while let Some((_, open)) = self.shards[source].due_after(0, 1).first().copied() {
-                let pair = (open.source(shard_number(source)), open.target);
+                let pair = (open.source_shard(shard_number(source)), open.target);
                 let target = self.home_shard_index(open.transfer.credit_account_id);
                 let id = open.transfer.id;
                 if open.stage() == CrossShardStage::Out {
@@ -197,7 +209,7 @@ impl Bank {
     }
 
     /// Applies a JSON loan command on one customer's shard, or on all shards.
-    fn loans(&mut self, customer_number: Option<u128>, json: &str) -> Vec<Bytes> {
+    fn apply_loan_command(&mut self, customer_number: Option<u128>, json: &str) -> Vec<Bytes> {
         let command = parse_command(&fen_json::parse(json).unwrap()).unwrap();
         let body = if let ExecCommand::PutProducts(products) = &command {
             LoanCommand::PutProduct(Box::new(products[0].clone()))
@@ -211,34 +223,37 @@ impl Bank {
             panic!("not a loan command: {json}")
         };
         let shards = customer_number.map_or(0..self.shards.len(), |customer_number| {
-            let home = self.home_shard_index(customer(customer_number));
+            let home = self.home_shard_index(customer_account_id(customer_number));
             home..home + 1
         });
         shards.map(|shard| self.apply(shard, book_kind::LOANS, &body.encode())).collect()
     }
 
     /// Gives every customer a loan, part of which is repaid.
-    fn lend(&mut self) {
-        self.loans(None, PRODUCT_JSON);
-        for number in 0..CUSTOMERS {
+    fn lend_to_all_customers(&mut self) {
+        self.apply_loan_command(None, PRODUCT_JSON);
+        for number in 0..CUSTOMER_COUNT {
             let loan = format!(
                 r#"{{"op":"disburse","id":"{}","loan_id":"{}","product_id":"7","account_id":"{}",
                 "amount":"{}","effective_on":"2025-12-{:02}"}}"#,
                 3_000 + number,
                 900 + number,
-                customer(number),
+                customer_account_id(number),
                 10_007 + 31 * number,
                 12 - number
             );
-            self.loans(Some(number), &loan);
+            self.apply_loan_command(Some(number), &loan);
         }
-        self.loans(None, r#"{"op":"day_end","through":"2026-01-20"}"#);
+        self.apply_loan_command(None, r#"{"op":"day_end","through":"2026-01-20"}"#);
     }
 
     fn sum_balances_across_shards(&self, account: AccountId) -> [u128; 4] {
         let mut sum = [0; 4];
-        for account in
-            self.shards.iter().flat_map(ShardLedger::accounts).filter(|candidate| candidate.id == account)
+        for account in self
+            .shards
+            .iter()
+            .flat_map(ShardLedger::served_accounts)
+            .filter(|candidate| candidate.id == account)
         {
             let parts = [
                 account.debits_pending,
@@ -252,11 +267,11 @@ impl Bank {
     }
 
     fn advance_seconds(&mut self, seconds: u64) {
-        self.now += seconds * SECOND;
+        self.now += seconds * SECOND_NS;
         for shard in 0..self.shards.len() {
             self.apply(shard, book_kind::PULSE, &[]);
         }
-        self.settle();
+        self.run_cross_shard_steps();
     }
 
     /// Moves the second half of the customers to a new shard, running `between_steps` between the steps.
@@ -278,25 +293,25 @@ impl Bank {
         self.shards.push(child);
         self.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
         // A late command from a completed split changes nothing.
-        let before = self.shards[0].digest();
+        let before = self.shards[0].state_digest();
         self.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
-        assert_eq!(self.shards[0].digest(), before);
+        assert_eq!(self.shards[0].state_digest(), before);
     }
 }
 
-fn pay(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
+fn sample_transfer(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
     Transfer {
         id: TransferId::new(id),
         debit_account_id: debit,
         credit_account_id: credit,
         amount: Amount::new(amount),
-        ledger: CNY,
+        ledger: CNY_LEDGER,
         code: Code::new(1),
         ..Transfer::default()
     }
 }
 
-fn reserve(timeout: u32, transfer: Transfer) -> Transfer {
+fn into_pending_transfer(timeout: u32, transfer: Transfer) -> Transfer {
     Transfer { flags: TransferFlags::PENDING, timeout: TimeoutSeconds::new(timeout), ..transfer }
 }
 
@@ -313,24 +328,24 @@ const PRODUCT_JSON: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_r
     "period":{"unit":"month","every":1},"amortisation":"equal_principal","day_count":"act/365",
     "rounding":{"mode":"half_even","to":"1"},"auto_debit":true}"#;
 
-fn repay(id: u128, customer_number: u128, amount: u128) -> String {
+fn repayment_json(id: u128, customer_number: u128, amount: u128) -> String {
     format!(r#"{{"op":"repay","id":"{id}","loan_id":"{}","amount":"{amount}"}}"#, 900 + customer_number)
 }
 
 /// Applies the same event to an unsplit bank and a split one, and compares the results.
-fn assert_same_result(unsplit: &mut Bank, split: &mut Bank, event: Transfer) {
-    assert_eq!(split.pay(event), unsplit.pay(event), "{event:?}");
+fn assert_same_result(unsplit: &mut TestBank, split: &mut TestBank, event: Transfer) {
+    assert_eq!(split.submit_transfer(event), unsplit.submit_transfer(event), "{event:?}");
 }
 
-fn assert_same_state(unsplit: &Bank, split: &Bank) {
-    for number in 0..CUSTOMERS {
+fn assert_same_state(unsplit: &TestBank, split: &TestBank) {
+    for number in 0..CUSTOMER_COUNT {
         assert_eq!(
-            split.sum_balances_across_shards(customer(number)),
-            unsplit.sum_balances_across_shards(customer(number)),
+            split.sum_balances_across_shards(customer_account_id(number)),
+            unsplit.sum_balances_across_shards(customer_account_id(number)),
             "customer {number}"
         );
-        let view = |bank: &Bank| {
-            let book = bank.shards[bank.home_shard_index(customer(number))].shard().book();
+        let view = |bank: &TestBank| {
+            let book = bank.shards[bank.home_shard_index(customer_account_id(number))].shard().book();
             let view = book.loans().view(900 + number, book.accounts());
             // Ignore the effects: the ids of automatic collections depend on the time.
             view.map(|view| fen_ledger::LoanView { effects: Vec::new(), ..view })
@@ -338,10 +353,13 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
         assert!(view(unsplit).is_some());
         assert_eq!(view(split), view(unsplit), "the loan of customer {number}");
     }
-    assert_eq!(split.sum_balances_across_shards(BANK), unsplit.sum_balances_across_shards(BANK));
+    assert_eq!(
+        split.sum_balances_across_shards(BANK_ACCOUNT),
+        unsplit.sum_balances_across_shards(BANK_ACCOUNT)
+    );
     for role in Role::ALL {
-        let account = control_account(PRODUCT, *role);
-        let balance = |bank: &Bank| {
+        let account = control_account(PRODUCT_ID, *role);
+        let balance = |bank: &TestBank| {
             let [_, debits, _, credits] =
                 bank.sum_balances_across_shards(account).map(|sum| i128::try_from(sum).unwrap());
             debits - credits
@@ -363,28 +381,28 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
 
 #[test]
 fn split_shards_match_an_unsplit_ledger() {
-    let (mut unsplit, mut split) = (Bank::new(), Bank::new());
+    let (mut unsplit, mut split) = (TestBank::new(), TestBank::new());
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMERS).partition(|number| moving_slots().holds(customer(*number)));
+        (0..CUSTOMER_COUNT).partition(|number| moving_slots().holds(customer_account_id(*number)));
     assert!(moves.len() > 2 && stays.len() > 2, "{moves:?} {stays:?}");
-    let [f, g] = [moves[0], moves[1]].map(customer);
-    let [s, t] = [stays[0], stays[1]].map(customer);
-    unsplit.lend();
-    split.lend();
+    let [f, g] = [moves[0], moves[1]].map(customer_account_id);
+    let [s, t] = [stays[0], stays[1]].map(customer_account_id);
+    unsplit.lend_to_all_customers();
+    split.lend_to_all_customers();
     // Reservations made before the split, between all kinds of parties. Some have a timeout.
     let reserved = [
-        reserve(0, pay(1, f, s, 10)),
-        reserve(0, pay(2, s, f, 20)),
-        reserve(50, pay(3, f, t, 30)),
-        reserve(50, pay(4, t, g, 40)),
-        reserve(0, pay(5, f, BANK, 50)),
-        reserve(0, pay(6, s, BANK, 60)),
-        reserve(50, pay(7, BANK, g, 70)),
-        reserve(0, pay(8, f, g, 80)),
-        reserve(0, pay(9, s, t, 90)),
-        reserve(0, pay(10, g, t, 100)),
-        pay(11, f, s, 1),
-        pay(12, s, f, 2),
+        into_pending_transfer(0, sample_transfer(1, f, s, 10)),
+        into_pending_transfer(0, sample_transfer(2, s, f, 20)),
+        into_pending_transfer(50, sample_transfer(3, f, t, 30)),
+        into_pending_transfer(50, sample_transfer(4, t, g, 40)),
+        into_pending_transfer(0, sample_transfer(5, f, BANK_ACCOUNT, 50)),
+        into_pending_transfer(0, sample_transfer(6, s, BANK_ACCOUNT, 60)),
+        into_pending_transfer(50, sample_transfer(7, BANK_ACCOUNT, g, 70)),
+        into_pending_transfer(0, sample_transfer(8, f, g, 80)),
+        into_pending_transfer(0, sample_transfer(9, s, t, 90)),
+        into_pending_transfer(0, sample_transfer(10, g, t, 100)),
+        sample_transfer(11, f, s, 1),
+        sample_transfer(12, s, f, 2),
     ];
     for event in reserved {
         assert_same_result(&mut unsplit, &mut split, event);
@@ -392,13 +410,21 @@ fn split_shards_match_an_unsplit_ledger() {
     let mut id = 10_000;
     split.split_shard(|bank| {
         id += 10;
-        for event in [pay(id, f, s, 1), pay(id, f, BANK, 1), pay(id, s, f, 1), post_or_void(id, 1, None)] {
+        for event in [
+            sample_transfer(id, f, s, 1),
+            sample_transfer(id, f, BANK_ACCOUNT, 1),
+            sample_transfer(id, s, f, 1),
+            post_or_void(id, 1, None),
+        ] {
             let response = bank.apply(0, kind::RESERVE_ON_SOURCE, event.as_bytes());
             assert_eq!(&response[..], WRONG_SHARD, "moving customers must wait: {event:?}");
         }
-        assert_eq!(&bank.loans(Some(moves[0]), &repay(id, moves[0], 5))[0][..], WRONG_SHARD);
-        assert_same_result(&mut unsplit, bank, pay(id + 1, s, t, 1));
-        assert_same_result(&mut unsplit, bank, pay(id + 2, BANK, t, 1));
+        assert_eq!(
+            &bank.apply_loan_command(Some(moves[0]), &repayment_json(id, moves[0], 5))[0][..],
+            WRONG_SHARD
+        );
+        assert_same_result(&mut unsplit, bank, sample_transfer(id + 1, s, t, 1));
+        assert_same_result(&mut unsplit, bank, sample_transfer(id + 2, BANK_ACCOUNT, t, 1));
     });
     assert_same_state(&unsplit, &split);
 
@@ -418,9 +444,13 @@ fn split_shards_match_an_unsplit_ledger() {
     for event in ends.into_iter().chain(ends) {
         assert_same_result(&mut unsplit, &mut split, event);
     }
-    for event in
-        [pay(41, f, t, 3), pay(42, t, g, 4), pay(43, f, BANK, 5), pay(44, BANK, s, 6), pay(45, f, s, 1 << 60)]
-    {
+    for event in [
+        sample_transfer(41, f, t, 3),
+        sample_transfer(42, t, g, 4),
+        sample_transfer(43, f, BANK_ACCOUNT, 5),
+        sample_transfer(44, BANK_ACCOUNT, s, 6),
+        sample_transfer(45, f, s, 1 << 60),
+    ] {
         assert_same_result(&mut unsplit, &mut split, event);
     }
     assert_same_state(&unsplit, &split);
@@ -433,30 +463,39 @@ fn split_shards_match_an_unsplit_ledger() {
     for (day, number) in ["2026-01-21", "2026-02-03", "2026-02-28"].into_iter().zip(0_u128..) {
         for bank in [&mut unsplit, &mut split] {
             for customer_number in [moves[0], stays[0]] {
-                bank.loans(
+                bank.apply_loan_command(
                     Some(customer_number),
-                    &repay(5_000 + 100 * number + customer_number, customer_number, 1_500),
+                    &repayment_json(5_000 + 100 * number + customer_number, customer_number, 1_500),
                 );
             }
-            bank.loans(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
+            bank.apply_loan_command(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
         }
         assert_same_state(&unsplit, &split);
     }
     // The child cannot spend the parent's share of a pool a second time.
-    assert_eq!(split.pay(pay(61, NO_OVERDRAFT_BANK_ACCOUNT, f, 400)), Status::ExceedsCredits);
-    assert_eq!(split.pay(pay(62, NO_OVERDRAFT_BANK_ACCOUNT, s, 400)), Status::Created);
+    assert_eq!(
+        split.submit_transfer(sample_transfer(61, NO_OVERDRAFT_BANK_ACCOUNT, f, 400)),
+        Status::ExceedsCredits
+    );
+    assert_eq!(
+        split.submit_transfer(sample_transfer(62, NO_OVERDRAFT_BANK_ACCOUNT, s, 400)),
+        Status::Created
+    );
 }
 
 #[test]
 fn aborted_split_leaves_customers_on_the_parent() {
-    let (mut unsplit, mut split) = (Bank::new(), Bank::new());
-    unsplit.lend();
-    split.lend();
+    let (mut unsplit, mut split) = (TestBank::new(), TestBank::new());
+    unsplit.lend_to_all_customers();
+    split.lend_to_all_customers();
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMERS).partition(|number| moving_slots().holds(customer(*number)));
-    let (f, s) = (customer(moves[0]), customer(stays[0]));
-    let reserved =
-        [reserve(0, pay(1, f, s, 10)), reserve(50, pay(2, s, f, 20)), reserve(0, pay(3, f, BANK, 30))];
+        (0..CUSTOMER_COUNT).partition(|number| moving_slots().holds(customer_account_id(*number)));
+    let (f, s) = (customer_account_id(moves[0]), customer_account_id(stays[0]));
+    let reserved = [
+        into_pending_transfer(0, sample_transfer(1, f, s, 10)),
+        into_pending_transfer(50, sample_transfer(2, s, f, 20)),
+        into_pending_transfer(0, sample_transfer(3, f, BANK_ACCOUNT, 30)),
+    ];
     for event in reserved {
         assert_same_result(&mut unsplit, &mut split, event);
     }
@@ -464,8 +503,8 @@ fn aborted_split_leaves_customers_on_the_parent() {
     split.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
     split.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
     for event in reserved.into_iter().chain([
-        pay(4, f, s, 1),
-        pay(5, s, f, 2),
+        sample_transfer(4, f, s, 1),
+        sample_transfer(5, s, f, 2),
         post_or_void(6, 1, Some(4)),
         post_or_void(7, 3, None),
     ]) {
@@ -479,19 +518,22 @@ fn aborted_split_leaves_customers_on_the_parent() {
 #[test]
 fn reservation_expiring_during_split_is_released_on_both_shards() {
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMERS).partition(|number| moving_slots().holds(customer(*number)));
-    let (f, s) = (customer(moves[0]), customer(stays[0]));
+        (0..CUSTOMER_COUNT).partition(|number| moving_slots().holds(customer_account_id(*number)));
+    let (f, s) = (customer_account_id(moves[0]), customer_account_id(stays[0]));
     for (payer, payee) in [(f, s), (s, f)] {
-        let mut bank = Bank::new();
-        assert_eq!(bank.pay(reserve(3, pay(1, payer, payee, 10))), Status::Created);
-        bank.split_shard(|bank| bank.now += 5 * SECOND);
+        let mut bank = TestBank::new();
+        assert_eq!(
+            bank.submit_transfer(into_pending_transfer(3, sample_transfer(1, payer, payee, 10))),
+            Status::Created
+        );
+        bank.split_shard(|bank| bank.now += 5 * SECOND_NS);
         // Like a leader, advance time only on shards that have an expiry due.
         for shard in 0..bank.shards.len() {
             if bank.shards[shard].next_expiry().is_some_and(|at| at <= bank.now) {
                 bank.apply(shard, book_kind::PULSE, &[]);
             }
         }
-        bank.settle();
+        bank.run_cross_shard_steps();
         assert!(
             bank.shards
                 .iter()
@@ -506,16 +548,22 @@ fn reservation_expiring_during_split_is_released_on_both_shards() {
 
 #[test]
 fn timestamps_that_ran_ahead_converge_monotonically() {
-    let mut bank = Bank::new();
+    let mut bank = TestBank::new();
     bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &time::CLOCK_SLEW_BEHAVIOUR_MIN.to_le_bytes());
-    let clock = |bank: &Bank| bank.shards[0].shard().book().clock().get();
+    let clock = |bank: &TestBank| bank.shards[0].shard().book().clock().get();
     bank.advance_seconds(1);
     let started = bank.now;
     // A node whose clock is an hour ahead is briefly the leader.
     bank.advance_seconds(3_600);
     bank.now = started;
-    let held = |bank: &Bank| bank.sum_balances_across_shards(customer(1))[2];
-    assert_eq!(bank.pay(reserve(5, pay(900, BANK, customer(1), 10))), Status::Created);
+    let held = |bank: &TestBank| bank.sum_balances_across_shards(customer_account_id(1))[2];
+    assert_eq!(
+        bank.submit_transfer(into_pending_transfer(
+            5,
+            sample_transfer(900, BANK_ACCOUNT, customer_account_id(1), 10)
+        )),
+        Status::Created
+    );
     assert_eq!(held(&bank), 10);
     let mut last = clock(&bank);
     for _second in 0..11 {
@@ -524,10 +572,10 @@ fn timestamps_that_ran_ahead_converge_monotonically() {
         last = clock(&bank);
     }
     assert_eq!(held(&bank), 0, "a five-second reservation is not held for an hour");
-    while clock(&bank) > bank.now + SECOND {
+    while clock(&bank) > bank.now + SECOND_NS {
         bank.advance_seconds(60);
         assert!(clock(&bank) > last, "time advances");
         last = clock(&bank);
     }
-    assert!(bank.now - started < 2 * 3_700 * SECOND, "an hour of skew is absorbed within two hours");
+    assert!(bank.now - started < 2 * 3_700 * SECOND_NS, "an hour of skew is absorbed within two hours");
 }

@@ -51,42 +51,42 @@ impl ClockSlew {
 mod tests {
     use super::*;
 
-    const SECOND: u64 = 1_000_000_000;
-    const HOUR: u64 = 3_600 * SECOND;
+    const SECOND_NS: u64 = 1_000_000_000;
+    const HOUR_NS: u64 = 3_600 * SECOND_NS;
 
     #[test]
     fn ledger_time_converges_without_stopping() {
-        let start = 1_000 * HOUR;
+        let start = 1_000 * HOUR_NS;
         let mut slew = ClockSlew::default();
         let mut clock = slew.next(start, start);
         // A node whose clock is an hour ahead is briefly the leader.
-        clock = slew.next(clock, start + HOUR + SECOND);
-        assert_eq!(clock, start + HOUR + SECOND);
-        let mut now = start + 2 * SECOND;
+        clock = slew.next(clock, start + HOUR_NS + SECOND_NS);
+        assert_eq!(clock, start + HOUR_NS + SECOND_NS);
+        let mut now = start + 2 * SECOND_NS;
         clock = slew.next(clock, now);
         let reserved_at = clock;
-        let expires_at = slew.wall_time_at(clock, reserved_at + 5 * SECOND);
-        assert_eq!(expires_at, now + 10 * SECOND, "late by its own duration, not by an hour");
+        let expires_at = slew.wall_time_at(clock, reserved_at + 5 * SECOND_NS);
+        assert_eq!(expires_at, now + 10 * SECOND_NS, "late by its own duration, not by an hour");
         while clock > now {
-            now += SECOND;
+            now += SECOND_NS;
             let next = slew.next(clock, now);
             assert!(next > clock, "ledger time never stops");
             clock = next;
         }
-        assert!(now - start < 2 * HOUR + 10 * SECOND, "an hour of skew is recovered within two hours");
-        assert_eq!(slew.next(clock, now + SECOND), now + SECOND, "ledger time follows real time again");
-        assert_eq!(slew.wall_time_at(now, now + SECOND), now + SECOND);
+        assert!(now - start < 2 * HOUR_NS + 10 * SECOND_NS, "an hour of skew is recovered within two hours");
+        assert_eq!(slew.next(clock, now + SECOND_NS), now + SECOND_NS, "ledger time follows real time again");
+        assert_eq!(slew.wall_time_at(now, now + SECOND_NS), now + SECOND_NS);
     }
 
     #[test]
     fn lagging_leader_clock_does_not_move_time_backwards() {
         let mut slew = ClockSlew::default();
-        let clock = slew.next(0, 100 * SECOND);
-        assert_eq!(slew.next(clock, 40 * SECOND), clock);
-        assert_eq!(slew.next(clock, 42 * SECOND), clock + SECOND);
+        let clock = slew.next(0, 100 * SECOND_NS);
+        assert_eq!(slew.next(clock, 40 * SECOND_NS), clock);
+        assert_eq!(slew.next(clock, 42 * SECOND_NS), clock + SECOND_NS);
         assert_eq!(
-            slew.wall_time_at(clock, clock + 90 * SECOND),
-            clock + 90 * SECOND,
+            slew.wall_time_at(clock, clock + 90 * SECOND_NS),
+            clock + 90 * SECOND_NS,
             "the clocks converge before then"
         );
     }

@@ -67,7 +67,7 @@ struct WaitingListeners {
     free: Vec<RowNumber>,
 }
 
-fn index_of(row: RowNumber) -> usize {
+fn row_number_to_index(row: RowNumber) -> usize {
     usize::try_from(row.get() - 1).unwrap_or(usize::MAX)
 }
 
@@ -78,25 +78,25 @@ impl WaitingListeners {
             let row = u32::try_from(self.rows.len()).ok().and_then(RowNumber::new);
             row.expect("fewer than 2^32 payments are in flight")
         });
-        let first = self.first(awaited.id, awaited.milestone);
-        let next = first.and_then(|first| self.rows[index_of(first)].next.replace(row));
+        let first = self.first_waiting_row(awaited.id, awaited.milestone);
+        let next = first.and_then(|first| self.rows[row_number_to_index(first)].next.replace(row));
         if let Some(next) = next {
-            self.rows[index_of(next)].previous = Some(row);
+            self.rows[row_number_to_index(next)].previous = Some(row);
         }
         if first.is_none() {
             self.index.insert(hash_of(awaited.id.get()), row.get());
         }
-        self.rows[index_of(row)] = AwaitedMilestone { previous: first, next, ..awaited };
+        self.rows[row_number_to_index(row)] = AwaitedMilestone { previous: first, next, ..awaited };
         row
     }
 
     fn remove(&mut self, row: RowNumber) -> AwaitedMilestone {
-        let awaited = self.rows[index_of(row)];
+        let awaited = self.rows[row_number_to_index(row)];
         if let Some(next) = awaited.next {
-            self.rows[index_of(next)].previous = awaited.previous;
+            self.rows[row_number_to_index(next)].previous = awaited.previous;
         }
         if let Some(previous) = awaited.previous {
-            self.rows[index_of(previous)].next = awaited.next;
+            self.rows[row_number_to_index(previous)].next = awaited.next;
         } else {
             let hash = hash_of(awaited.id.get());
             self.index.remove(hash, row.get());
@@ -104,28 +104,28 @@ impl WaitingListeners {
                 self.index.insert(hash, next.get());
             }
         }
-        self.rows[index_of(row)].listener = 0;
+        self.rows[row_number_to_index(row)].listener = 0;
         self.free.push(row);
         awaited
     }
 
     /// Returns the first row that waits for this event.
-    fn first(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
+    fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
         let is_match = |row| {
-            let awaited = RowNumber::new(row).map(|row| &self.rows[index_of(row)]);
+            let awaited = RowNumber::new(row).map(|row| &self.rows[row_number_to_index(row)]);
             awaited.is_some_and(|awaited| awaited.id == id && awaited.milestone == milestone)
         };
         self.index.find(hash_of(id.get()), is_match).and_then(RowNumber::new)
     }
 
     /// Removes and returns one row that waits for this event, if any.
-    fn take(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<AwaitedMilestone> {
-        self.first(id, milestone).map(|row| self.remove(row))
+    fn take_waiting_row(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<AwaitedMilestone> {
+        self.first_waiting_row(id, milestone).map(|row| self.remove(row))
     }
 
-    fn put(&self, listener: u64, results: DeliveredResults) {
+    fn deliver_to_listener(&self, listener: u64, results: DeliveredResults) {
         if let Some(inbox) = self.inboxes.get(&listener) {
-            inbox.put(results);
+            inbox.push_results(results);
         }
     }
 }
@@ -147,7 +147,7 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl CrossShardOutcomeBoard {
     /// Publishes the state of the machine's cross-shard transfers.
-    pub fn publish(&self, table: &CrossShardTable) {
+    pub fn publish_table_state(&self, table: &CrossShardTable) {
         self.open.store(table.len(), Ordering::Relaxed);
         *lock_ignoring_poison(&self.congested) = table.congested_targets().collect();
         if self.last_sequence.swap(table.last_sequence(), Ordering::Relaxed) != table.last_sequence() {
@@ -162,7 +162,7 @@ impl CrossShardOutcomeBoard {
 
     /// Returns whether a batch of `out` may be submitted: none of its events starts a transfer to a congested
     /// shard. Posts and voids start none.
-    pub fn admits(&self, events: &[Transfer]) -> bool {
+    pub fn can_admit_batch(&self, events: &[Transfer]) -> bool {
         let congested = lock_ignoring_poison(&self.congested).clone();
         let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
         congested.is_empty() || !targets.any(|target| congested.contains(&target))
@@ -179,7 +179,7 @@ impl CrossShardOutcomeBoard {
     }
 
     /// Registers a listener that is notified when this node settles any of these events.
-    pub fn listen(&self, milestones: &[(TransferId, TransferMilestone)]) -> OutcomeListener {
+    pub fn register_listener(&self, milestones: &[(TransferId, TransferMilestone)]) -> OutcomeListener {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting);
         waiting.last_number += 1;
@@ -201,7 +201,7 @@ impl CrossShardOutcomeBoard {
     }
 
     /// Delivers results to all listeners that wait for them.
-    pub fn deliver(&self, results: Vec<(TransferMilestone, TransferId, PackedResult)>) {
+    pub fn deliver_results(&self, results: Vec<(TransferMilestone, TransferId, PackedResult)>) {
         if results.is_empty() {
             return;
         }
@@ -212,20 +212,20 @@ impl CrossShardOutcomeBoard {
         // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::new());
         for (milestone, id, result) in results {
-            while let Some(awaited) = waiting.take(id, milestone) {
+            while let Some(awaited) = waiting.take_waiting_row(id, milestone) {
                 if awaited.listener != listener {
-                    waiting.put(listener, std::mem::take(&mut batch));
+                    waiting.deliver_to_listener(listener, std::mem::take(&mut batch));
                     listener = awaited.listener;
                 }
                 batch.push((awaited.position, result));
             }
         }
-        waiting.put(listener, batch);
+        waiting.deliver_to_listener(listener, batch);
     }
 }
 
 impl OutcomeInbox {
-    fn put(&self, results: DeliveredResults) {
+    fn push_results(&self, results: DeliveredResults) {
         lock_ignoring_poison(&self.delivered).extend(results);
         self.notify.notify_one();
     }
@@ -256,7 +256,7 @@ impl Drop for OutcomeListener {
         waiting.inboxes.remove(&self.number);
         for row in &self.rows {
             // Most results have been delivered, and their rows may now belong to another listener.
-            if waiting.rows[index_of(*row)].listener == self.number {
+            if waiting.rows[row_number_to_index(*row)].listener == self.number {
                 waiting.remove(*row);
             }
         }
@@ -268,7 +268,7 @@ mod tests {
     use super::*;
     use fen_book::Timestamp;
 
-    fn result(status: u16) -> PackedResult {
+    fn sample_result(status: u16) -> PackedResult {
         PackedResult { timestamp: Timestamp::new(1), status }
     }
 
@@ -280,18 +280,24 @@ mod tests {
     fn results_reach_exactly_their_listeners() {
         let (board, id) = (CrossShardOutcomeBoard::default(), TransferId::new);
         let decision = |number| (id(number), TransferMilestone::Decision);
-        let first = board.listen(&[decision(1), decision(2), (id(2), TransferMilestone::End), decision(1)]);
-        let second = board.listen(&[decision(2), decision(3)]);
-        board.deliver(vec![
-            (TransferMilestone::Decision, id(2), result(7)),
-            (TransferMilestone::Decision, id(9), result(8)),
+        let first = board.register_listener(&[
+            decision(1),
+            decision(2),
+            (id(2), TransferMilestone::End),
+            decision(1),
+        ]);
+        let second = board.register_listener(&[decision(2), decision(3)]);
+        board.deliver_results(vec![
+            (TransferMilestone::Decision, id(2), sample_result(7)),
+            (TransferMilestone::Decision, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
-        let third = board.listen(&[decision(2), decision(1)]);
+        let third = board.register_listener(&[decision(2), decision(1)]);
         drop(first);
-        let deliver_one =
-            |milestone, number, status| board.deliver(vec![(milestone, id(number), result(status))]);
+        let deliver_one = |milestone, number, status| {
+            board.deliver_results(vec![(milestone, id(number), sample_result(status))])
+        };
         deliver_one(TransferMilestone::Decision, 1, 5);
         deliver_one(TransferMilestone::End, 2, 6);
         deliver_one(TransferMilestone::Decision, 2, 0);
@@ -305,15 +311,18 @@ mod tests {
     fn listeners_for_one_event_share_an_index_slot() {
         let (board, hold) = (CrossShardOutcomeBoard::default(), TransferId::new(5));
         let milestones = vec![(hold, TransferMilestone::Decision); 8_189];
-        let listeners =
-            [board.listen(&milestones), board.listen(&milestones[..3]), board.listen(&milestones)];
+        let listeners = [
+            board.register_listener(&milestones),
+            board.register_listener(&milestones[..3]),
+            board.register_listener(&milestones),
+        ];
         assert_eq!(lock_ignoring_poison(&board.waiting).index.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
-        board.deliver(vec![
-            (TransferMilestone::End, hold, result(1)),
-            (TransferMilestone::Decision, hold, result(7)),
+        board.deliver_results(vec![
+            (TransferMilestone::End, hold, sample_result(1)),
+            (TransferMilestone::Decision, hold, sample_result(7)),
         ]);
         let sorted_results = |listener| {
             let mut results = received_outcomes(listener);

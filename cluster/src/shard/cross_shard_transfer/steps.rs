@@ -4,7 +4,7 @@
 //! out      128-byte records as the client sent them. A cross-shard one has the flag [`CROSS_SHARD`], and its
 //!          timestamp field holds the target shard's number and, if the payer's rule requires it, the code of
 //!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED`] in every step
-//!          response: a 16-byte result for each, with a [`Disposition`] in byte 10
+//!          response: a 16-byte result for each, with a [`EventDisposition`] in byte 10
 //! in       16 bytes: source and target shard u32, zeros; then the transfers as the source reserved them,
 //!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
 //!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
@@ -132,7 +132,7 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
 /// Returns whether a log entry's commands, given as kinds and bodies, are all steps that a `decide` follows. Their clients
 /// are still waiting, so followers need not apply it at once. An `out` is judged by its
 /// first event.
-pub(crate) fn are_intermediate<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
+pub(crate) fn are_all_pre_decision_steps<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
     let mut commands = commands.filter(|(number, _)| *number != kind::SET_CALLER).peekable();
     let starts_cross_shard = |body: &[u8]| {
         Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD))
@@ -147,7 +147,7 @@ pub(crate) fn are_intermediate<'a>(commands: impl Iterator<Item = (u16, &'a [u8]
 /// The disposition that accompanies the status of an event in `out`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub enum Disposition {
+pub enum EventDisposition {
     /// The result is final.
     Final = 0,
     /// Just reserved. The final result follows once the transfer is decided.
@@ -165,23 +165,23 @@ pub enum Disposition {
 }
 
 /// Appends an event's result.
-pub fn put_result(into: &mut BytesMut, result: PackedResult, disposition: Disposition) {
+pub fn put_result(into: &mut BytesMut, result: PackedResult, disposition: EventDisposition) {
     records::pack_result(into, result);
     let offset = into.len() - RESULT_BYTES + 10;
     into[offset] = disposition as u8;
 }
 
 /// Decodes results with their dispositions. Returns `None` if they are malformed.
-pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, Disposition)>> {
+pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, EventDisposition)>> {
     let plain = records::unpack_results(bytes)?;
     let dispositions = bytes.chunks_exact(RESULT_BYTES).map(|result| match result[10] {
-        0 => Some(Disposition::Final),
-        1 => Some(Disposition::InFlight),
-        2 => Some(Disposition::AlreadyInFlight),
-        3 => Some(Disposition::Known),
-        4 => Some(Disposition::RetryAfterDecision),
-        5 => Some(Disposition::RetryNow),
-        6 => Some(Disposition::NeedsCode),
+        0 => Some(EventDisposition::Final),
+        1 => Some(EventDisposition::InFlight),
+        2 => Some(EventDisposition::AlreadyInFlight),
+        3 => Some(EventDisposition::Known),
+        4 => Some(EventDisposition::RetryAfterDecision),
+        5 => Some(EventDisposition::RetryNow),
+        6 => Some(EventDisposition::NeedsCode),
         _unknown => None,
     });
     plain.into_iter().zip(dispositions).map(|(result, disposition)| Some((result, disposition?))).collect()
@@ -239,7 +239,7 @@ impl LegEnd {
     }
 
     /// Returns whether this is a post rather than a void.
-    pub fn posts(&self) -> bool {
+    pub fn is_post(&self) -> bool {
         self.posts == 1
     }
 }
@@ -299,7 +299,7 @@ mod tests {
             (kind::SET_CALLER, no_body),
             (kind::APPLY_LEG_ON_TARGET, no_body),
         );
-        let check = |commands: &[(u16, &[u8])]| are_intermediate(commands.iter().copied());
+        let check = |commands: &[(u16, &[u8])]| are_all_pre_decision_steps(commands.iter().copied());
         assert!(check(&[caller, out, caller, incoming]));
         assert!(!check(&[]));
         assert!(!check(&[(kind::RESERVE_ON_SOURCE, local.as_bytes())]));

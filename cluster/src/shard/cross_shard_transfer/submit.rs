@@ -6,7 +6,7 @@ use crate::error::ServeError;
 use crate::shard::cross_shard_transfer::outcome_board::{
     CrossShardOutcomeBoard, OutcomeListener, TransferMilestone,
 };
-use crate::shard::cross_shard_transfer::steps::{self, Disposition, kind};
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
@@ -22,7 +22,7 @@ const CROSS_SHARD_SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Reports the milestones that an event may have to wait for.
-fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, TransferMilestone)) {
+fn visit_milestones(event: &Transfer, mut visit: impl FnMut(TransferId, TransferMilestone)) {
     let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if steps::unmark_cross_shard(event).is_some() {
         visit(event.id, TransferMilestone::Decision);
@@ -49,12 +49,12 @@ impl AwaitedOutcomes {
         let (mut positions, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
-            milestones(&events[*index], |id, milestone| {
+            visit_milestones(&events[*index], |id, milestone| {
                 positions.push((*index, milestone));
                 all.push((id, milestone));
             });
         }
-        Self { listener: board.listen(&all), positions, received: vec![[None; 2]; events.len()] }
+        Self { listener: board.register_listener(&all), positions, received: vec![[None; 2]; events.len()] }
     }
 
     /// Waits for an event to reach a milestone and returns the result.
@@ -71,7 +71,7 @@ impl AwaitedOutcomes {
     }
 }
 
-/// Executes a batch of `out`. Every result is final or [`Disposition::Known`].
+/// Executes a batch of `out`. Every result is final or [`EventDisposition::Known`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
     board: &CrossShardOutcomeBoard,
@@ -80,7 +80,7 @@ pub(crate) async fn submit_cross_shard(
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
         ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
     })?;
-    if !board.admits(&events) {
+    if !board.can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
     let results = run_batch(proposer, board, &body, &events).await?;
@@ -111,7 +111,7 @@ async fn wait_until_aborted(proposer: &Proposer) -> ServeError {
 }
 
 /// Encodes the selected events of a batch.
-fn records_of(events: &[Transfer], indexes: &[usize]) -> Bytes {
+fn encode_selected_events(events: &[Transfer], indexes: &[usize]) -> Bytes {
     let mut body = BytesMut::with_capacity(indexes.len() * size_of::<Transfer>());
     for index in indexes {
         body.extend_from_slice(events[*index].as_bytes());
@@ -124,17 +124,20 @@ async fn run_batch(
     board: &CrossShardOutcomeBoard,
     batch: &Bytes,
     events: &[Transfer],
-) -> Result<Vec<(PackedResult, Disposition)>, ServeError> {
+) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let aborted = wait_until_aborted(proposer);
     tokio::pin!(aborted);
     let malformed = || ServeError::Unavailable("cannot decode the shard's response".to_owned());
-    let mut final_results: Vec<Option<(PackedResult, Disposition)>> = vec![None; events.len()];
+    let mut final_results: Vec<Option<(PackedResult, EventDisposition)>> = vec![None; events.len()];
     let mut remaining: Vec<usize> = (0..events.len()).collect();
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
         let mut outcomes = AwaitedOutcomes::listen(board, events, &remaining);
-        let body =
-            if remaining.len() == events.len() { batch.clone() } else { records_of(events, &remaining) };
+        let body = if remaining.len() == events.len() {
+            batch.clone()
+        } else {
+            encode_selected_events(events, &remaining)
+        };
         let command = PackedCommand { kind: kind::RESERVE_ON_SOURCE, body };
         let results = steps::decode_step_results(&proposer.submit(command).await?).ok_or_else(malformed)?;
         if results.len() != remaining.len() {
@@ -144,28 +147,31 @@ async fn run_batch(
         for (index, (result, disposition)) in remaining.into_iter().zip(results) {
             let is_end = steps::unmark_cross_shard(&events[index]).is_none();
             let milestone = match (disposition, is_end) {
-                (Disposition::Final | Disposition::Known | Disposition::NeedsCode, _) => {
+                (EventDisposition::Final | EventDisposition::Known | EventDisposition::NeedsCode, _) => {
                     final_results[index] = Some((result, disposition));
                     continue;
                 }
-                (Disposition::RetryNow, _) => {
+                (EventDisposition::RetryNow, _) => {
                     retries.push(index);
                     continue;
                 }
-                (Disposition::InFlight | Disposition::AlreadyInFlight, true) => TransferMilestone::End,
-                (Disposition::InFlight | Disposition::AlreadyInFlight, false)
-                | (Disposition::RetryAfterDecision, _) => TransferMilestone::Decision,
+                (EventDisposition::InFlight | EventDisposition::AlreadyInFlight, true) => {
+                    TransferMilestone::End
+                }
+                (EventDisposition::InFlight | EventDisposition::AlreadyInFlight, false)
+                | (EventDisposition::RetryAfterDecision, _) => TransferMilestone::Decision,
             };
             let outcome = tokio::select! {
                 biased;
                 outcome = outcomes.wait_for(index, milestone) => outcome,
                 error = &mut aborted => return Err(error),
             };
-            if disposition == Disposition::RetryAfterDecision {
+            if disposition == EventDisposition::RetryAfterDecision {
                 retries.push(index);
             } else {
                 let settled = if is_end { result } else { outcome };
-                final_results[index] = Some((result_for_caller(settled, disposition), Disposition::Final));
+                final_results[index] =
+                    Some((result_for_caller(settled, disposition), EventDisposition::Final));
             }
         }
         remaining = retries;
@@ -174,8 +180,8 @@ async fn run_batch(
 }
 
 /// Adjusts a transfer's result for a caller that is either the first or a retry.
-fn result_for_caller(result: PackedResult, disposition: Disposition) -> PackedResult {
-    if disposition != Disposition::AlreadyInFlight {
+fn result_for_caller(result: PackedResult, disposition: EventDisposition) -> PackedResult {
+    if disposition != EventDisposition::AlreadyInFlight {
         return result;
     }
     PackedResult { status: status_on_retry(result.status), ..result }

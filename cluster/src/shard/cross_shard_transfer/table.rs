@@ -75,21 +75,21 @@ impl CrossShardTransfer {
 
     /// Sets the shard on which the transfer started.
     #[must_use]
-    pub fn with_source(self, source: u32) -> Self {
+    pub fn with_source_shard(self, source: u32) -> Self {
         let source = u16::try_from(source).expect("a shard number fits into twelve bits");
         Self { source: source.to_le_bytes(), ..self }
     }
 
     /// Returns the payer's shard at the start of the transfer. `local_shard` is the shard that holds this
     /// entry.
-    pub fn source(&self, local_shard: u32) -> u32 {
+    pub fn source_shard(&self, local_shard: u32) -> u32 {
         let source = u32::from(u16::from_le_bytes(self.source));
         if source == 0 { local_shard } else { source }
     }
 
     /// Marks the transfer as reserved on both sides at `timestamp`.
     #[must_use]
-    pub fn reserved_at(self, timestamp: Timestamp) -> Self {
+    pub fn into_reserved(self, timestamp: Timestamp) -> Self {
         let source = self.source;
         let reserved = Self::new_reserved(Transfer { timestamp, ..self.transfer }, self.target);
         Self { stage: CrossShardStage::Reserved as u8, source, ..reserved }
@@ -117,7 +117,7 @@ impl CrossShardTransfer {
     }
 
     /// Returns the initiator's index of a single-record payment.
-    pub fn initiator(&self) -> u32 {
+    pub fn initiator_index(&self) -> u32 {
         u32::try_from(self.posted.get()).unwrap_or_default()
     }
 
@@ -189,11 +189,11 @@ impl CrossShardTable {
 
     /// Iterates over all open transfers in id order.
     pub fn iter(&self) -> impl Iterator<Item = &CrossShardTransfer> {
-        self.filtered(|_| true)
+        self.matching_transfers(|_| true)
     }
 
     /// Iterates over the open transfers that match a predicate, in id order.
-    pub fn filtered(
+    pub fn matching_transfers(
         &self,
         is_match: impl FnMut(&&CrossShardTransfer) -> bool,
     ) -> std::vec::IntoIter<&CrossShardTransfer> {
@@ -204,7 +204,7 @@ impl CrossShardTable {
     }
 
     /// Returns the amounts in flight or reserved, by ledger.
-    pub fn in_flight(&self) -> BTreeMap<LedgerCode, Total> {
+    pub fn in_flight_totals(&self) -> BTreeMap<LedgerCode, Total> {
         let mut sums: BTreeMap<LedgerCode, Total> = BTreeMap::new();
         for row in self.rows.iter().flatten() {
             sums.entry(row.entry.transfer.ledger).or_default().add(row.entry.transfer.amount);
@@ -212,7 +212,7 @@ impl CrossShardTable {
         sums
     }
 
-    fn find(&self, id: TransferId) -> Option<u32> {
+    fn find_row_number(&self, id: TransferId) -> Option<u32> {
         let is_match = |slot| self.row(slot).is_some_and(|row| row.entry.transfer.id == id);
         self.index.find(hash_of(id.get()), is_match)
     }
@@ -223,7 +223,7 @@ impl CrossShardTable {
 
     /// Returns the open entry for a transfer id.
     pub fn get(&self, id: TransferId) -> Option<&CrossShardTransfer> {
-        self.row(self.find(id)?).map(|row| &row.entry)
+        self.row(self.find_row_number(id)?).map(|row| &row.entry)
     }
 
     /// Iterates over the queued transfers with a sequence number above `sequence`, oldest first, with their
@@ -257,7 +257,7 @@ impl CrossShardTable {
     /// Opens a cross-shard transfer.
     pub fn insert(&mut self, entry: CrossShardTransfer) {
         let id = entry.transfer.id;
-        assert!(self.find(id).is_none(), "a cross-shard transfer is opened only once");
+        assert!(self.find_row_number(id).is_none(), "a cross-shard transfer is opened only once");
         let slot = self.free.pop().unwrap_or_else(|| {
             self.rows.push(None);
             u32::try_from(self.rows.len() - 1)
@@ -265,20 +265,20 @@ impl CrossShardTable {
         });
         self.rows[row_index(slot)] = Some(CrossShardRow { entry, sequence: 0 });
         self.index.insert(hash_of(id.get()), slot);
-        self.enqueue(slot);
+        self.enqueue_by_stage(slot);
     }
 
     /// Moves a transfer to another stage.
-    pub fn advance(&mut self, id: TransferId, stage: CrossShardStage, posted: Amount) {
-        let slot = self.find(id).expect("only an open cross-shard transfer is advanced");
+    pub fn advance_stage(&mut self, id: TransferId, stage: CrossShardStage, posted: Amount) {
+        let slot = self.find_row_number(id).expect("only an open cross-shard transfer is advanced");
         let row = self.rows[row_index(slot)].as_mut().expect("an indexed transfer has a row");
         (row.entry.stage, row.entry.posted) = (stage as u8, posted);
-        self.enqueue(slot);
+        self.enqueue_by_stage(slot);
     }
 
     /// Records that an incoming payment was rejected because an undecided payment holds its id, if one does.
     pub fn mark_contested(&mut self, id: TransferId) {
-        let row = self.find(id).and_then(|slot| self.rows[row_index(slot)].as_mut());
+        let row = self.find_row_number(id).and_then(|slot| self.rows[row_index(slot)].as_mut());
         if let Some(row) = row.filter(|row| row.entry.has_one_record()) {
             row.entry.contested = 1;
         }
@@ -286,12 +286,12 @@ impl CrossShardTable {
 
     /// Returns the ids that were [marked](Self::mark_contested).
     pub fn contested_ids(&self) -> Vec<TransferId> {
-        self.filtered(|entry| entry.contested != 0).map(|entry| entry.transfer.id).collect()
+        self.matching_transfers(|entry| entry.contested != 0).map(|entry| entry.transfer.id).collect()
     }
 
     /// Removes a transfer from the table.
     pub fn remove(&mut self, id: TransferId) {
-        let Some(slot) = self.find(id) else { return };
+        let Some(slot) = self.find_row_number(id) else { return };
         self.index.remove(hash_of(id.get()), slot);
         self.free.push(slot);
         let Some(row) = self.rows[row_index(slot)].take() else { return };
@@ -310,7 +310,7 @@ impl CrossShardTable {
 
     /// Replaces each transfer with the result of `keep`. Removes those for which it returns `None`, and
     /// returns their ids.
-    pub fn retain(
+    pub fn update_or_remove(
         &mut self,
         keep: impl Fn(&CrossShardTransfer) -> Option<CrossShardTransfer>,
     ) -> Vec<TransferId> {
@@ -331,7 +331,7 @@ impl CrossShardTable {
     }
 
     /// Puts a transfer into the step queue or the expiry index, according to its stage.
-    fn enqueue(&mut self, slot: u32) {
+    fn enqueue_by_stage(&mut self, slot: u32) {
         let row = self.rows[row_index(slot)].as_mut().expect("an open cross-shard transfer has a row");
         let target = row_index(row.entry.target);
         if self.due_by_target.len() <= target {
@@ -377,7 +377,7 @@ impl CrossShardTable {
 
     /// Returns the reservations that have expired in the book but are still open here. One whose payer is
     /// about to move to another shard stays open past its expiry.
-    pub fn expired(&self, book: &Book) -> impl Iterator<Item = TransferId> {
+    pub fn expired_reservations(&self, book: &Book) -> impl Iterator<Item = TransferId> {
         let due = self.expiries.range(..=(book.clock().get(), TransferId::MAX));
         due.map(|(_, id)| *id).filter(|id| book.pendings().get(*id).is_none())
     }
@@ -387,13 +387,13 @@ impl CrossShardTable {
         if self.expiries.is_empty() {
             return;
         }
-        for id in self.expired(book).collect::<Vec<_>>() {
-            self.advance(id, CrossShardStage::Voiding, Amount::ZERO);
+        for id in self.expired_reservations(book).collect::<Vec<_>>() {
+            self.advance_stage(id, CrossShardStage::Voiding, Amount::ZERO);
         }
     }
 
     /// Serialises the table as checkpoint pages.
-    pub fn pages(&self) -> Vec<Vec<u8>> {
+    pub fn to_checkpoint_pages(&self) -> Vec<Vec<u8>> {
         let all: Vec<CrossShardTransfer> = self.iter().copied().collect();
         let page = |chunk: &[CrossShardTransfer]| {
             let mut bytes = Vec::with_capacity(PAGE_BYTES);
@@ -417,7 +417,7 @@ impl CrossShardTable {
         for record in page[PAGE_HEADER_BYTES..].chunks_exact(size_of::<CrossShardTransfer>()).take(count) {
             let entry = CrossShardTransfer::read_from_bytes(record).map_err(|_| corrupt())?;
             let is_valid = (1..=4).contains(&entry.stage) && entry.target <= SHARD_NUMBER_MAX;
-            if !is_valid || self.find(entry.transfer.id).is_some() {
+            if !is_valid || self.find_row_number(entry.transfer.id).is_some() {
                 return Err(corrupt());
             }
             self.insert(entry);

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
-use super::steps::{self, Disposition, LegDecision, LegEnd, kind};
+use super::steps::{self, EventDisposition, LegDecision, LegEnd, kind};
 use super::table::{CrossShardStage, CrossShardTable};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
@@ -27,11 +27,11 @@ mod cuts;
 mod limits;
 mod payments;
 
-const CNY: LedgerCode = LedgerCode::new(156);
-const USD: LedgerCode = LedgerCode::new(840);
-const SHARDS: u32 = 3;
-const CUSTOMERS: u32 = 4;
-const SECOND: u64 = 1_000_000_000;
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
+const USD_LEDGER: LedgerCode = LedgerCode::new(840);
+const SHARD_COUNT: u32 = 3;
+const CUSTOMERS_PER_SHARD: u32 = 4;
+const SECOND_NS: u64 = 1_000_000_000;
 
 /// Passes aligned bytes to the ledger, as the state machine does.
 fn with_aligned_bytes(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes {
@@ -48,11 +48,11 @@ struct CrossShardFixture {
 }
 
 /// Returns the account of customer `number` on a shard. Each shard's last customer uses a different currency.
-fn customer(shard: u32, number: u32) -> AccountId {
+fn customer_account_id(shard: u32, number: u32) -> AccountId {
     AccountId::new((u128::from(shard) << 64) | (u128::from(number) + 1))
 }
 
-const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+const BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
 impl CrossShardFixture {
     fn new() -> Self {
@@ -69,39 +69,44 @@ impl CrossShardFixture {
                 None,
             )
         };
-        for number in 1..=SHARDS {
+        for number in 1..=SHARD_COUNT {
             for name in ["checkpoint", "journal"] {
                 disk.create_dir(&Path::new(&number.to_string()).join(name)).unwrap();
             }
         }
         let mut environment =
-            Self { books: (1..=SHARDS).map(books).collect(), now: SECOND, decisions: Vec::new() };
-        for shard in 1..=SHARDS {
+            Self { books: (1..=SHARD_COUNT).map(books).collect(), now: SECOND_NS, decisions: Vec::new() };
+        for shard in 1..=SHARD_COUNT {
             let account =
                 |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
-            let mut accounts = vec![account(BANK, CNY, AccountFlags::NONE)];
-            for number in 0..CUSTOMERS {
-                let ledger = if number + 1 == CUSTOMERS { USD } else { CNY };
+            let mut accounts = vec![account(BANK_ACCOUNT, CNY_LEDGER, AccountFlags::NONE)];
+            for number in 0..CUSTOMERS_PER_SHARD {
+                let ledger = if number + 1 == CUSTOMERS_PER_SHARD { USD_LEDGER } else { CNY_LEDGER };
                 accounts.push(account(
-                    customer(shard, number),
+                    customer_account_id(shard, number),
                     ledger,
                     AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
                 ));
             }
             environment.apply(shard, book_kind::CREATE_ACCOUNTS, accounts.as_bytes());
             let pay = |number| {
-                plain_transfer(u128::from(shard * 10 + number), BANK, customer(shard, number), 1_000)
+                plain_transfer(
+                    u128::from(shard * 10 + number),
+                    BANK_ACCOUNT,
+                    customer_account_id(shard, number),
+                    1_000,
+                )
             };
-            let funds: Vec<Transfer> = (0..CUSTOMERS - 1).map(pay).collect();
+            let funds: Vec<Transfer> = (0..CUSTOMERS_PER_SHARD - 1).map(pay).collect();
             environment.apply(shard, book_kind::CREATE_TRANSFERS, funds.as_bytes());
         }
         environment
     }
 
     /// Creates an environment with the newest behaviour version.
-    fn newest() -> Self {
+    fn with_newest_behaviour() -> Self {
         let mut environment = Self::new();
-        (1..=SHARDS).for_each(|shard| environment.set_behaviour(shard, Behaviour::NEWEST));
+        (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour(shard, Behaviour::NEWEST));
         environment
     }
 
@@ -118,14 +123,14 @@ impl CrossShardFixture {
         with_aligned_bytes(body, |body| books.apply(now, number, body).unwrap())
     }
 
-    fn reserve_on_source(&mut self, shard: u32, events: &[Transfer]) -> Vec<(Status, Disposition)> {
+    fn reserve_on_source(&mut self, shard: u32, events: &[Transfer]) -> Vec<(Status, EventDisposition)> {
         let response = self.apply(shard, kind::RESERVE_ON_SOURCE, events.as_bytes());
         let results = steps::decode_step_results(&response).unwrap().into_iter();
         results.map(|(result, progress)| (Status::from_number(result.status).unwrap(), progress)).collect()
     }
 
     /// Runs the next step of one cross-shard transfer. Its response is delivered, saved for later, or both.
-    fn step(&mut self, source: u32, index: usize, delivery: u32) {
+    fn run_next_step(&mut self, source: u32, index: usize, delivery: u32) {
         let due = self.shard_books(source).due_after(0, 100);
         let Some((_, entry)) = due.get(index % due.len().max(1)).copied() else { return };
         if entry.stage() == CrossShardStage::Out {
@@ -165,30 +170,32 @@ impl CrossShardFixture {
     }
 
     /// Runs steps until none is pending.
-    fn settle(&mut self) {
+    fn run_pending_steps(&mut self) {
         for index in 0..self.decisions.len() {
             self.deliver_late(index);
         }
-        for source in 1..=SHARDS {
+        for source in 1..=SHARD_COUNT {
             while !self.shard_books(source).due_after(0, 1).is_empty() {
-                self.step(source, 0, 0);
+                self.run_next_step(source, 0, 0);
             }
         }
     }
 
-    fn record(&self, shard: u32, id: TransferId) -> Option<Transfer> {
+    fn find_transfer_record(&self, shard: u32, id: TransferId) -> Option<Transfer> {
         self.shard_books(shard).shard().find_record(id).unwrap().filter(Transfer::is_transfer)
     }
 
     /// Asserts that debits equal credits on every shard, the clearing accounts net to zero, and payees
     /// received what payers sent.
-    fn check(&self, sent: &[(u32, u32, Transfer)]) {
+    fn assert_balanced(&self, sent: &[(u32, u32, Transfer)]) {
         for books in &self.books {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new());
             assert!(books.cross_shard_transfers().is_empty());
         }
-        for (source, target) in (1..=SHARDS).flat_map(|one| (1..=SHARDS).map(move |other| (one, other))) {
-            for ledger in [CNY, USD] {
+        for (source, target) in
+            (1..=SHARD_COUNT).flat_map(|one| (1..=SHARD_COUNT).map(move |other| (one, other)))
+        {
+            for ledger in [CNY_LEDGER, USD_LEDGER] {
                 let Some(id) = clearing_account(source, target, ledger) else { continue };
                 let part = |shard| self.shard_books(shard).shard().book().account(id).unwrap_or_default();
                 let (on_target, on_source) = (part(target), part(source));
@@ -203,7 +210,7 @@ impl CrossShardFixture {
         }
         for (source, target, transfer) in sent {
             let [paid, arrived] = [*source, *target].map(|shard| {
-                let record = self.record(shard, transfer.id);
+                let record = self.find_transfer_record(shard, transfer.id);
                 record.filter(|record| record.flags.intersects(TransferFlags::CROSS_SHARD))
             });
             if paid.is_some() || arrived.is_some() {
@@ -213,10 +220,10 @@ impl CrossShardFixture {
                 assert_eq!(normalized(paid), normalized(arrived), "a payment is the same on both sides");
                 continue;
             }
-            let Some(hold) = self.record(*source, transfer.id) else { continue };
-            let leg = self.record(*target, step_id(transfer.id, Step::Leg));
-            let settled = self.record(*source, step_id(transfer.id, Step::Settle));
-            let ended = self.record(*target, step_id(transfer.id, Step::LegEnd));
+            let Some(hold) = self.find_transfer_record(*source, transfer.id) else { continue };
+            let leg = self.find_transfer_record(*target, step_id(transfer.id, Step::Leg));
+            let settled = self.find_transfer_record(*source, step_id(transfer.id, Step::Settle));
+            let ended = self.find_transfer_record(*target, step_id(transfer.id, Step::LegEnd));
             let posts = |record: Option<Transfer>| {
                 let posts =
                     record.filter(|record| record.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
@@ -252,7 +259,7 @@ fn plain_transfer(id: u128, debit: AccountId, credit: AccountId, amount: u128) -
         debit_account_id: debit,
         credit_account_id: credit,
         amount: Amount::new(amount),
-        ledger: CNY,
+        ledger: CNY_LEDGER,
         code: Code::new(1),
         ..Transfer::default()
     }
@@ -273,10 +280,11 @@ fn next_random(seed: &mut u64) -> u32 {
 
 /// Generates a random cross-shard transfer.
 fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
-    let source = next_random(seed) % SHARDS + 1;
-    let target = (source + next_random(seed) % (SHARDS - 1)) % SHARDS + 1;
+    let source = next_random(seed) % SHARD_COUNT + 1;
+    let target = (source + next_random(seed) % (SHARD_COUNT - 1)) % SHARD_COUNT + 1;
     // Sometimes picks a mismatched currency or a missing account.
-    let (payer, payee) = (next_random(seed) % CUSTOMERS, next_random(seed) % (CUSTOMERS + 1));
+    let (payer, payee) =
+        (next_random(seed) % CUSTOMERS_PER_SHARD, next_random(seed) % (CUSTOMERS_PER_SHARD + 1));
     let flags = match next_random(seed) % 8 {
         0..=2 => TransferFlags::PENDING,
         3 => TransferFlags::BALANCING_DEBIT,
@@ -285,7 +293,8 @@ fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
         _plain => TransferFlags::NONE,
     };
     let amount = u128::from(next_random(seed) % 700);
-    let transfer = plain_transfer(id, customer(source, payer), customer(target, payee), amount);
+    let transfer =
+        plain_transfer(id, customer_account_id(source, payer), customer_account_id(target, payee), amount);
     let reserves = flags.contains(TransferFlags::PENDING);
     let timeout = TimeoutSeconds::new(if reserves { next_random(seed) % 3 } else { 0 });
     (source, target, Transfer { timeout, ..with_flags(flags, transfer) })
@@ -298,8 +307,8 @@ fn run_scenario(mut seed: u64) {
     // Some scenarios start with an earlier behaviour version and upgrade one shard after another.
     let upgrade_at = if next_random(&mut seed).is_multiple_of(2) { 0 } else { next_random(&mut seed) % 40 };
     for event in 0..120 {
-        environment.now += u64::from(next_random(&mut seed)) % SECOND;
-        for shard in (1..=SHARDS).filter(|shard| event == upgrade_at + 9 * (shard - 1)) {
+        environment.now += u64::from(next_random(&mut seed)) % SECOND_NS;
+        for shard in (1..=SHARD_COUNT).filter(|shard| event == upgrade_at + 9 * (shard - 1)) {
             environment.set_behaviour(shard, Behaviour::NEWEST);
         }
         match next_random(&mut seed) % 8 {
@@ -341,18 +350,21 @@ fn run_scenario(mut seed: u64) {
             }
             4 => environment.deliver_late(next_random(&mut seed) as usize),
             5 => {
-                let shard = next_random(&mut seed) % SHARDS + 1;
+                let shard = next_random(&mut seed) % SHARD_COUNT + 1;
                 environment.apply(shard, book_kind::PULSE, &[]);
             }
             _step => {
-                let (source, index, delivery) =
-                    (next_random(&mut seed) % SHARDS + 1, next_random(&mut seed), next_random(&mut seed));
-                environment.step(source, index as usize, delivery);
+                let (source, index, delivery) = (
+                    next_random(&mut seed) % SHARD_COUNT + 1,
+                    next_random(&mut seed),
+                    next_random(&mut seed),
+                );
+                environment.run_next_step(source, index as usize, delivery);
             }
         }
     }
-    environment.settle();
-    for source in 1..=SHARDS {
+    environment.run_pending_steps();
+    for source in 1..=SHARD_COUNT {
         let open: Vec<Transfer> = environment
             .shard_books(source)
             .cross_shard_transfers()
@@ -368,8 +380,8 @@ fn run_scenario(mut seed: u64) {
             assert!(matches!(results[0].0, Status::Created | Status::PendingTransferExpired), "{results:?}");
         }
     }
-    environment.settle();
-    environment.check(&sent);
+    environment.run_pending_steps();
+    environment.assert_balanced(&sent);
 }
 
 proptest! {
@@ -387,7 +399,7 @@ fn run_to_decision(
     transfer: Transfer,
 ) -> Status {
     let first = environment.reserve_on_source(source, &[steps::mark_cross_shard(&transfer, target)])[0];
-    if first.1 == Disposition::Final {
+    if first.1 == EventDisposition::Final {
         return first.0;
     }
     let entry = environment.shard_books(source).cross_shard_transfers().get(transfer.id).copied().unwrap();
@@ -403,14 +415,23 @@ fn run_to_decision(
 #[test]
 fn rejections_match_local_statuses_and_are_final() {
     let mut environment = CrossShardFixture::new();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let missing = customer(2, CUSTOMERS + 7);
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
+    let missing = customer_account_id(2, CUSTOMERS_PER_SHARD + 7);
     let cases = [
         (plain_transfer(101, anna, bea, 2_000), Status::ExceedsCredits),
         (plain_transfer(102, anna, missing, 10), Status::CreditAccountNotFound),
-        (plain_transfer(103, customer(1, CUSTOMERS + 7), bea, 10), Status::DebitAccountNotFound),
-        (plain_transfer(104, anna, customer(2, CUSTOMERS - 1), 10), Status::AccountsMustHaveTheSameLedger),
-        (plain_transfer(105, customer(1, CUSTOMERS - 1), bea, 10), Status::AccountsMustHaveTheSameLedger),
+        (
+            plain_transfer(103, customer_account_id(1, CUSTOMERS_PER_SHARD + 7), bea, 10),
+            Status::DebitAccountNotFound,
+        ),
+        (
+            plain_transfer(104, anna, customer_account_id(2, CUSTOMERS_PER_SHARD - 1), 10),
+            Status::AccountsMustHaveTheSameLedger,
+        ),
+        (
+            plain_transfer(105, customer_account_id(1, CUSTOMERS_PER_SHARD - 1), bea, 10),
+            Status::AccountsMustHaveTheSameLedger,
+        ),
         (
             Transfer { timeout: TimeoutSeconds::new(1), ..plain_transfer(106, anna, bea, 1) },
             Status::TimeoutReservedForPendingTransfer,
@@ -432,22 +453,22 @@ fn rejections_match_local_statuses_and_are_final() {
         let recorded =
             environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
         if status == Status::Created {
-            assert_eq!(retry, (Status::Exists, Disposition::Known));
+            assert_eq!(retry, (Status::Exists, EventDisposition::Known));
             // The payee has moved in the meantime.
             assert_eq!(environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 3)])[0], retry);
             let more = Transfer { amount: Amount::new(111), ..transfer };
             let more = environment.reserve_on_source(1, &[steps::mark_cross_shard(&more, 3)])[0];
-            assert_eq!(more, (Status::ExistsWithDifferentAmount, Disposition::Final));
+            assert_eq!(more, (Status::ExistsWithDifferentAmount, EventDisposition::Final));
         } else if let Some(recorded) = recorded {
-            assert_eq!(retry, (Status::Exists, Disposition::Known));
+            assert_eq!(retry, (Status::Exists, EventDisposition::Known));
             assert_eq!(recorded.status(), Some(status), "the target shard stores the rejection reason");
         } else {
             let expected = if status.burns_id() { Status::IdAlreadyFailed } else { status };
-            assert_eq!(retry, (expected, Disposition::Final));
+            assert_eq!(retry, (expected, EventDisposition::Final));
         }
     }
     // Opening the account afterwards does not change the rejection.
-    let account = Account { id: missing, ledger: CNY, code: Code::new(1), ..Account::default() };
+    let account = Account { id: missing, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() };
     environment.apply(2, book_kind::CREATE_ACCOUNTS, account.as_bytes());
     let stale = Transfer { timestamp: Timestamp::new(5), ..plain_transfer(102, anna, missing, 10) };
     let decision = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[stale]));
@@ -463,7 +484,7 @@ fn rejections_match_local_statuses_and_are_final() {
 #[test]
 fn reservation_is_held_and_ended_on_both_shards() {
     let mut environment = CrossShardFixture::new();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     let pending = with_flags(TransferFlags::PENDING, plain_transfer(1, anna, bea, 400));
     let end = |id, flags, amount| {
         with_flags(
@@ -473,12 +494,12 @@ fn reservation_is_held_and_ended_on_both_shards() {
     };
     // A post in the same batch as its reservation waits for it.
     let post = end(2, TransferFlags::POST_PENDING_TRANSFER, 150);
-    let progress: Vec<Disposition> = environment
+    let progress: Vec<EventDisposition> = environment
         .reserve_on_source(1, &[steps::mark_cross_shard(&pending, 2), post])
         .into_iter()
         .map(|(_, progress)| progress)
         .collect();
-    assert_eq!(progress, [Disposition::InFlight, Disposition::RetryAfterDecision]);
+    assert_eq!(progress, [EventDisposition::InFlight, EventDisposition::RetryAfterDecision]);
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
     let reserved = |environment: &CrossShardFixture| {
         let (payer, payee) = (
@@ -491,30 +512,39 @@ fn reservation_is_held_and_ended_on_both_shards() {
     let too_much = end(3, TransferFlags::POST_PENDING_TRANSFER, 401);
     assert_eq!(
         environment.reserve_on_source(1, &[too_much])[0],
-        (Status::ExceedsPendingTransferAmount, Disposition::Final)
+        (Status::ExceedsPendingTransferAmount, EventDisposition::Final)
     );
-    assert_eq!(environment.reserve_on_source(1, &[post])[0], (Status::Created, Disposition::InFlight));
-    assert_eq!(environment.reserve_on_source(1, &[post])[0], (Status::Exists, Disposition::AlreadyInFlight));
-    environment.settle();
+    assert_eq!(environment.reserve_on_source(1, &[post])[0], (Status::Created, EventDisposition::InFlight));
+    assert_eq!(
+        environment.reserve_on_source(1, &[post])[0],
+        (Status::Exists, EventDisposition::AlreadyInFlight)
+    );
+    environment.run_pending_steps();
     assert_eq!(reserved(&environment), (0, 0));
     assert_eq!(environment.shard_books(2).shard().book().account(bea).unwrap().credits_posted.get(), 1_150);
     let late = end(4, TransferFlags::VOID_PENDING_TRANSFER, 0);
     assert_eq!(
         environment.reserve_on_source(1, &[late])[0],
-        (Status::PendingTransferAlreadyPosted, Disposition::Final)
+        (Status::PendingTransferAlreadyPosted, EventDisposition::Final)
     );
-    environment.check(&[(1, 2, pending)]);
+    environment.assert_balanced(&[(1, 2, pending)]);
 }
 
 #[test]
 fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let mut environment = CrossShardFixture::new();
     let hold = steps::mark_cross_shard(
-        &with_flags(TransferFlags::PENDING, plain_transfer(900, customer(1, 0), customer(2, 0), 100)),
+        &with_flags(
+            TransferFlags::PENDING,
+            plain_transfer(900, customer_account_id(1, 0), customer_account_id(2, 0), 100),
+        ),
         2,
     );
     let unfunded = steps::mark_cross_shard(
-        &with_flags(TransferFlags::PENDING, plain_transfer(910, customer(1, 0), customer(2, 0), 100_000)),
+        &with_flags(
+            TransferFlags::PENDING,
+            plain_transfer(910, customer_account_id(1, 0), customer_account_id(2, 0), 100_000),
+        ),
         2,
     );
     let end = |id, pending_id| Transfer {
@@ -524,78 +554,80 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
         ..Transfer::default()
     };
     let (void, void_unfunded) = (end(901, 900), end(911, 910));
-    let retry_later = (Status::PendingTransferNotFound, Disposition::RetryAfterDecision);
-    let retry_now = (Status::PendingTransferNotFound, Disposition::RetryNow);
+    let retry_later = (Status::PendingTransferNotFound, EventDisposition::RetryAfterDecision);
+    let retry_now = (Status::PendingTransferNotFound, EventDisposition::RetryNow);
     assert_eq!(
         environment.reserve_on_source(1, &[hold, void]),
-        [(Status::Created, Disposition::InFlight), retry_later]
+        [(Status::Created, EventDisposition::InFlight), retry_later]
     );
     assert_eq!(
         environment.reserve_on_source(1, &[hold, void]),
-        [(Status::Exists, Disposition::AlreadyInFlight), retry_later]
+        [(Status::Exists, EventDisposition::AlreadyInFlight), retry_later]
     );
     // A transfer that the payer's shard rejects will never be decided.
     assert_eq!(
         environment.reserve_on_source(1, &[unfunded, void_unfunded]),
-        [(Status::ExceedsCredits, Disposition::Final), retry_now]
+        [(Status::ExceedsCredits, EventDisposition::Final), retry_now]
     );
     assert_eq!(
         environment.reserve_on_source(1, &[void_unfunded]),
-        [(Status::PendingTransferNotFound, Disposition::Final)]
+        [(Status::PendingTransferNotFound, EventDisposition::Final)]
     );
-    environment.settle();
+    environment.run_pending_steps();
     // The transfer is now reserved on both sides, for every caller.
     assert_eq!(
         environment.reserve_on_source(1, &[hold, void]),
-        [(Status::Exists, Disposition::Final), retry_now]
+        [(Status::Exists, EventDisposition::Final), retry_now]
     );
-    assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Created, Disposition::InFlight)]);
-    environment.settle();
+    assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Created, EventDisposition::InFlight)]);
+    environment.run_pending_steps();
     assert_eq!(
         environment.reserve_on_source(1, &[hold, void]),
-        [(Status::Exists, Disposition::Known), retry_now]
+        [(Status::Exists, EventDisposition::Known), retry_now]
     );
-    assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Exists, Disposition::Final)]);
+    assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Exists, EventDisposition::Final)]);
 }
 
 #[test]
 fn balancing_transfer_is_limited_by_both_sides() {
     let mut environment = CrossShardFixture::new();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     let all = with_flags(TransferFlags::BALANCING_DEBIT, plain_transfer(1, anna, bea, u128::MAX));
     assert_eq!(run_to_decision(&mut environment, 1, 2, all), Status::Created);
     assert_eq!(environment.shard_books(1).shard().book().account(anna).unwrap().debits_posted.get(), 1_000);
     // Bea has 2,000 in credits and no debits, so a balancing credit moves nothing.
-    let carla = customer(1, 1);
+    let carla = customer_account_id(1, 1);
     let none = with_flags(TransferFlags::BALANCING_CREDIT, plain_transfer(2, carla, bea, 300));
     assert_eq!(run_to_decision(&mut environment, 1, 2, none), Status::Created);
     let account = environment.shard_books(1).shard().book().account(carla).unwrap();
     assert_eq!((account.debits_posted.get(), account.debits_pending.get()), (0, 0));
-    environment.check(&[(1, 2, all), (1, 2, none)]);
+    environment.assert_balanced(&[(1, 2, all), (1, 2, none)]);
 }
 
 #[test]
 fn table_round_trips_through_pages() {
     let mut environment = CrossShardFixture::new();
     for id in 0..900_u128 {
-        let transfer =
-            with_flags(TransferFlags::PENDING, plain_transfer(1_000 + id, customer(1, 0), customer(2, 0), 1));
+        let transfer = with_flags(
+            TransferFlags::PENDING,
+            plain_transfer(1_000 + id, customer_account_id(1, 0), customer_account_id(2, 0), 1),
+        );
         let transfer = Transfer { timeout: TimeoutSeconds::new(u32::try_from(id).unwrap()), ..transfer };
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]);
         if id.is_multiple_of(2) {
-            environment.step(1, 0, 2);
+            environment.run_next_step(1, 0, 2);
         }
     }
     let crossings = environment.shard_books(1).cross_shard_transfers();
     let mut restored = CrossShardTable::default();
-    for page in crossings.pages() {
+    for page in crossings.to_checkpoint_pages() {
         restored.restore(&page).unwrap();
     }
     assert!(crossings.iter().eq(restored.iter()));
     assert_eq!(crossings.due_after(0).count(), restored.due_after(0).count());
-    assert!(crossings.pages().len() > 2);
+    assert!(crossings.to_checkpoint_pages().len() > 2);
     for (index, byte) in [(0, 0xff), (160 + 16 - 4, 9)] {
-        let mut page = crossings.pages().remove(0);
+        let mut page = crossings.to_checkpoint_pages().remove(0);
         page[index] = byte;
         page[index + 1] = byte;
         assert!(CrossShardTable::default().restore(&page).is_err(), "byte {index}");
@@ -605,23 +637,24 @@ fn table_round_trips_through_pages() {
 /// A client has already used the ids that the steps would get.
 #[test]
 fn payment_completes_when_step_ids_are_taken() {
-    let mut environment = CrossShardFixture::newest();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let mut environment = CrossShardFixture::with_newest_behaviour();
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     let occupy_step_ids = |environment: &mut CrossShardFixture, shard, pending_id: u128, step| {
         let id = step_id(TransferId::new(pending_id), step);
         for id in [id, step_id(id, step)] {
-            let local = plain_transfer(id.get(), customer(shard, 1), customer(shard, 2), 1);
+            let local =
+                plain_transfer(id.get(), customer_account_id(shard, 1), customer_account_id(shard, 2), 1);
             assert_eq!(
                 environment.reserve_on_source(shard, &[local]),
-                [(Status::Created, Disposition::Final)]
+                [(Status::Created, EventDisposition::Final)]
             );
         }
     };
     occupy_step_ids(&mut environment, 1, 71, Step::Settle);
     assert_eq!(run_to_decision(&mut environment, 1, 2, plain_transfer(71, anna, bea, 100)), Status::Created);
     // The id for the incoming leg is taken on the payee's shard, so the payer's funds are released.
-    let local = plain_transfer(72, customer(2, 1), customer(2, 2), 1);
-    assert_eq!(environment.reserve_on_source(2, &[local]), [(Status::Created, Disposition::Final)]);
+    let local = plain_transfer(72, customer_account_id(2, 1), customer_account_id(2, 2), 1);
+    assert_eq!(environment.reserve_on_source(2, &[local]), [(Status::Created, EventDisposition::Final)]);
     let rejected = run_to_decision(&mut environment, 1, 2, plain_transfer(72, anna, bea, 10));
     assert!(rejected.means_id_is_used(), "{rejected}");
     // The ids are taken while the reservation is open.
@@ -631,10 +664,10 @@ fn payment_completes_when_step_ids_are_taken() {
     occupy_step_ids(&mut environment, 2, 73, Step::LegEnd);
     let post = Transfer { pending_id: TransferId::new(73), ..plain_transfer(74, anna, bea, 150) };
     environment.reserve_on_source(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
-    environment.settle();
+    environment.run_pending_steps();
     let account = |shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
     let (payer, payee) = (account(1, anna), account(2, bea));
     assert_eq!((payer.debits_posted.get(), payer.debits_pending.get()), (250, 0));
     assert_eq!((payee.credits_posted.get(), payee.credits_pending.get()), (1_250, 0));
-    environment.check(&[]);
+    environment.assert_balanced(&[]);
 }

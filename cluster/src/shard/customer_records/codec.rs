@@ -14,7 +14,7 @@ use super::{
     StoredRecord,
 };
 use crate::shard::page_changes::PageChanges;
-use crate::shard::slot_ownership::to_pages;
+use crate::shard::slot_ownership::split_into_pages;
 use bytes::{Buf as _, BufMut as _, Bytes};
 use fen_book::home::{SLOTS, Slot};
 use fen_store::checkpoint::PageId;
@@ -115,7 +115,7 @@ impl CustomerRecords {
     }
 
     fn encode_slots(&self, slots: &[Slot], out: &mut Vec<u8>) {
-        for (id, record) in slots.iter().flat_map(|slot| self.in_slot(*slot)) {
+        for (id, record) in slots.iter().flat_map(|slot| self.records_in_slot(*slot)) {
             id.encode(out);
             record.encode(out);
         }
@@ -163,7 +163,7 @@ impl CustomerRecords {
             self.encode_slots(&slots, &mut bytes);
             let ids =
                 (group << PAGE_GROUP_SHIFT..).map(|page| PageId { table: CUSTOMER_RECORDS_TABLE_ID, page });
-            changes.written.extend(ids.zip(to_pages(&bytes)));
+            changes.written.extend(ids.zip(split_into_pages(&bytes)));
         }
         changes
     }

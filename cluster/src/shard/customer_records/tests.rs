@@ -11,28 +11,36 @@ fn write(
     RecordWrite { id, expected_version, record }
 }
 
-fn command(id: u128, writes: Vec<RecordWrite>) -> RecordsCommand {
+fn sample_records_command(id: u128, writes: Vec<RecordWrite>) -> RecordsCommand {
     RecordsCommand { id, completes_migration: true, writes }
 }
 
 #[test]
 fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
-    let (mut records, one, two) =
-        (CustomerRecords::default(), CustomerRecordId::details(1), CustomerRecordId::details(2));
-    let first = command(1, vec![write(one, (0, 5), b"a")]);
+    let (mut records, one, two) = (
+        CustomerRecords::default(),
+        CustomerRecordId::for_customer_details(1),
+        CustomerRecordId::for_customer_details(2),
+    );
+    let first = sample_records_command(1, vec![write(one, (0, 5), b"a")]);
     assert!(records.apply(first.clone()));
-    assert!(!records.apply(command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")])));
+    assert!(
+        !records.apply(sample_records_command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")]))
+    );
     assert_eq!(records.get(two), None);
-    assert!(records.apply(command(3, vec![write(one, (5, 7), b"")])));
+    assert!(records.apply(sample_records_command(3, vec![write(one, (5, 7), b"")])));
     assert!(records.apply(first), "a retry reports the first outcome");
-    assert_eq!((records.live(one), records.version(one)), (None, 7));
+    assert_eq!((records.live_record(one), records.record_version(one)), (None, 7));
 }
 
 #[test]
 fn state_and_commands_survive_their_encoding() {
     let text = CustomerRecordId { customer: 1, payment: Some(9) };
-    let writes = vec![write(CustomerRecordId::details(1), (0, 5), b"a"), write(text, (0, 6), &[7; 100_000])];
-    let (mut records, logged) = (CustomerRecords::default(), command(1, writes));
+    let writes = vec![
+        write(CustomerRecordId::for_customer_details(1), (0, 5), b"a"),
+        write(text, (0, 6), &[7; 100_000]),
+    ];
+    let (mut records, logged) = (CustomerRecords::default(), sample_records_command(1, writes));
     assert!(records.changes_since(&CustomerRecords::default()).written.is_empty());
     assert_eq!(RecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
     assert_eq!(RecordsCommand::decode(&logged.encode()[..200]), None);
@@ -43,9 +51,12 @@ fn state_and_commands_survive_their_encoding() {
     }
     let mut restored = pages.decode().unwrap();
     assert_eq!(restored.encode(), records.encode());
-    assert_eq!(restored.text_of(9), Some(text));
-    assert!(restored.apply(command(2, vec![write(CustomerRecordId::details(1), (5, 7), b"")])));
-    assert_eq!(restored.text_of(9), None, "the text is erased with its payer");
+    assert_eq!(restored.payment_text_record_id(9), Some(text));
+    assert!(restored.apply(sample_records_command(
+        2,
+        vec![write(CustomerRecordId::for_customer_details(1), (5, 7), b"")]
+    )));
+    assert_eq!(restored.payment_text_record_id(9), None, "the text is erased with its payer");
 }
 
 #[test]
@@ -64,15 +75,18 @@ fn checkpoint_writes_only_changed_buckets() {
         previous = records.clone();
         written
     };
-    let create = |customer| write(CustomerRecordId::details(customer), (0, 1), b"name");
+    let create = |customer| write(CustomerRecordId::for_customer_details(customer), (0, 1), b"name");
     let mut records = CustomerRecords::default();
-    assert!(records.apply(command(1, (1..=1_000).map(create).collect())));
+    assert!(records.apply(sample_records_command(1, (1..=1_000).map(create).collect())));
     assert_eq!(checkpoint(&records), 1 + 4);
     assert_eq!(checkpoint(&records), 1);
-    assert!(records.apply(command(2, vec![write(CustomerRecordId::details(9), (1, 2), b"")])));
+    assert!(records.apply(sample_records_command(
+        2,
+        vec![write(CustomerRecordId::for_customer_details(9), (1, 2), b"")]
+    )));
     assert_eq!(checkpoint(&records), 1 + 1);
-    assert!(records.apply(command(3, (1_001..=1_030).map(create).collect())));
+    assert!(records.apply(sample_records_command(3, (1_001..=1_030).map(create).collect())));
     assert_eq!(checkpoint(&records), 1 + 8, "the buckets are divided");
-    records.retain_slots(|slot| slot == slot_of(9));
+    records.retain_slots(|slot| slot == slot_of_customer(9));
     assert_eq!(checkpoint(&records), 1 + 1);
 }

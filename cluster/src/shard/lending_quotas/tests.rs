@@ -1,36 +1,36 @@
 use super::*;
 
-const LIMIT: i128 = 1_000;
-const SHARDS: usize = 3;
+const LENDING_LIMIT: i128 = 1_000;
+const SHARD_COUNT: usize = 3;
 
-fn demand(amount: i128) -> QuotaDemand {
-    QuotaDemand { product: u128::MAX - 1, limits: [Some(LIMIT), None], amount: [amount, 1] }
+fn sample_demand(amount: i128) -> QuotaDemand {
+    QuotaDemand { product: u128::MAX - 1, limits: [Some(LENDING_LIMIT), None], amount: [amount, 1] }
 }
 
 /// A round whose freezes arrive in any order, late or twice.
 struct QuotaRound {
     ballot: u64,
     requester: usize,
-    usages: [Option<ProductUsage>; SHARDS],
+    usages: [Option<ProductUsage>; SHARD_COUNT],
 }
 
 #[test]
 fn overlapping_rounds_never_lend_more_than_the_limit() {
-    let (mut state, product, mut highest) = (1_u64, demand(0).product, 0);
+    let (mut state, product, mut highest) = (1_u64, sample_demand(0).product, 0);
     let mut below = |end: usize| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(state >> 40).unwrap_or(0) % end
     };
-    let (mut quotas, mut lent) = (<[LendingQuotas; SHARDS]>::default(), [0_i128; SHARDS]);
-    let mut rounds = vec![QuotaRound { ballot: 1, requester: 0, usages: [None; SHARDS] }];
+    let (mut quotas, mut lent) = (<[LendingQuotas; SHARD_COUNT]>::default(), [0_i128; SHARD_COUNT]);
+    let mut rounds = vec![QuotaRound { ballot: 1, requester: 0, usages: [None; SHARD_COUNT] }];
     for _step in 0..100_000 {
-        let (shard, amount) = (below(SHARDS), i128::try_from(below(200)).unwrap_or(0));
+        let (shard, amount) = (below(SHARD_COUNT), i128::try_from(below(200)).unwrap_or(0));
         let (usage, latest) = ([lent[shard], 0], rounds.len() - 1);
         let round = &mut rounds[latest.saturating_sub(below(4) / 3 * below(3))];
         match below(40) {
             0 => {
                 let ballot = rounds[latest].ballot + u64::from(below(4) > 0);
-                rounds.push(QuotaRound { ballot, requester: shard, usages: [None; SHARDS] });
+                rounds.push(QuotaRound { ballot, requester: shard, usages: [None; SHARD_COUNT] });
             }
             1 => lent[shard] = (lent[shard] - amount).max(0),
             2..=11 => {
@@ -41,13 +41,13 @@ fn overlapping_rounds_never_lend_more_than_the_limit() {
             }
             12..=21 => {
                 let Some(usages) = round.usages.into_iter().collect::<Option<Vec<_>>>() else { continue };
-                let (own, other) = divide_remaining_limits(&demand(100), &usages);
+                let (own, other) = divide_remaining_limits(&sample_demand(100), &usages);
                 let grant = Some(if shard == round.requester { own } else { other });
                 quotas[shard].apply(&QuotaCommand { product, ballot: round.ballot, grant }, usage);
             }
             _ => {
-                if quotas[shard].covers(&demand(amount), usage)
-                    && lent[shard] + quotas[shard].start_command(product)[0] + amount <= LIMIT
+                if quotas[shard].covers_demand(&sample_demand(amount), usage)
+                    && lent[shard] + quotas[shard].start_command(product)[0] + amount <= LENDING_LIMIT
                 {
                     lent[shard] += amount;
                 }
@@ -55,20 +55,25 @@ fn overlapping_rounds_never_lend_more_than_the_limit() {
         }
         highest = highest.max(lent.iter().sum::<i128>());
     }
-    assert_eq!(highest, LIMIT, "the limit can be reached, but not exceeded");
-    assert_eq!(serde_json::from_slice(&quotas[0].bytes()).ok(), Some(quotas[0].clone()));
+    assert_eq!(highest, LENDING_LIMIT, "the limit can be reached, but not exceeded");
+    assert_eq!(serde_json::from_slice(&quotas[0].to_json_bytes()).ok(), Some(quotas[0].clone()));
 }
 
 #[test]
 fn new_limit_or_split_revokes_the_quota() {
-    let (mut quotas, product) = (LendingQuotas::default(), demand(0).product);
-    let grant = Some(divide_remaining_limits(&demand(10), &[[0; 2]]).0);
+    let (mut quotas, product) = (LendingQuotas::default(), sample_demand(0).product);
+    let grant = Some(divide_remaining_limits(&sample_demand(10), &[[0; 2]]).0);
     quotas.apply(&QuotaCommand { product, ballot: 1, grant: None }, [0; 2]);
     quotas.apply(&QuotaCommand { product, ballot: 1, grant }, [0; 2]);
-    assert!(quotas.covers(&demand(LIMIT), [0; 2]));
-    assert!(!quotas.covers(&QuotaDemand { limits: [Some(LIMIT - 1), None], ..demand(1) }, [0; 2]));
+    assert!(quotas.covers_demand(&sample_demand(LENDING_LIMIT), [0; 2]));
+    assert!(
+        !quotas.covers_demand(
+            &QuotaDemand { limits: [Some(LENDING_LIMIT - 1), None], ..sample_demand(1) },
+            [0; 2]
+        )
+    );
     quotas.apply(&QuotaCommand { product, ballot: 2, grant: None }, [0; 2]);
     quotas.revoke_all();
     assert_eq!(quotas.apply(&QuotaCommand { product, ballot: 2, grant }, [0; 2]), (false, 2));
-    assert!(!quotas.covers(&demand(1), [0; 2]));
+    assert!(!quotas.covers_demand(&sample_demand(1), [0; 2]));
 }

@@ -122,7 +122,7 @@ impl CheckpointWriter {
 
     /// Starts a checkpoint of a frozen shard, given its frozen header and first pages. `header` is the header
     /// that is written to disk.
-    pub(super) fn begin(
+    pub(super) fn begin_checkpoint(
         &mut self,
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
         header: Vec<u8>,
@@ -149,7 +149,7 @@ impl CheckpointWriter {
     }
 
     /// Hands over more pages, or reports that the checkpoint is durable.
-    pub(super) fn step(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
+    pub(super) fn advance_checkpoint(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
         let Some(in_progress) = &mut self.in_progress else {
             return Err(io::Error::other("no checkpoint is in progress"));
         };

@@ -64,7 +64,7 @@ impl ShardMachine {
 
     /// Returns the response for an entry that must be skipped, or `None` if it is to be applied.
     pub(super) fn skip_response(&mut self, entry_batch: &Bytes) -> Option<MachineResponse> {
-        match (entry_batch::origin(entry_batch), self.followed) {
+        match (entry_batch::entry_batch_origin(entry_batch), self.followed) {
             (EntryBatchOrigin::Own, None) => None,
             (EntryBatchOrigin::Followed(end), Some(last))
                 if (last + 1).to_le_bytes()[..4] == end.to_le_bytes() =>
@@ -86,7 +86,7 @@ impl ShardMachine {
 /// Rejects every command except a pulse, which a node uses to check that the shard can commit.
 fn reject_commands(entry_batch: &Bytes) -> MachineResponse {
     let mut responses = BytesMut::new();
-    for command in entry_batch::unpack(entry_batch.clone()).unwrap_or_default() {
+    for command in entry_batch::unpack_entry_batch(entry_batch.clone()).unwrap_or_default() {
         let response: &[u8] = if command.kind == PULSE { b"" } else { crate::shard::books::WRONG_SHARD };
         entry_batch::add_response(&mut responses, response);
     }

@@ -20,7 +20,7 @@ const QUEUED_CHUNKS_MAX: usize = 2;
 const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The state machine's handle to the background sealer.
-pub(super) struct Sealer {
+pub(super) struct ChunkSealer {
     chunks: BackgroundWorker<Arc<Chunk>>,
     sealed: Receiver<Result<u32, String>>,
     /// Sealing results that were received but not yet consumed.
@@ -35,7 +35,7 @@ pub(super) struct Sealer {
     checkpoint_chunk: Arc<AtomicU32>,
 }
 
-impl Sealer {
+impl ChunkSealer {
     /// Starts the sealer. The returned receiver is notified whenever the journal has a new chunk.
     pub(super) fn start(
         executor: &Executor,
@@ -58,7 +58,7 @@ impl Sealer {
             // If the state machine is gone, the chunk stays sealed. One notification covers all earlier
             // chunks.
             drop((done.send(result), notify_sender.try_send(number)));
-            merger.offer(());
+            merger.submit_or_drop(());
         };
         let chunks = executor.spawn_background("fen-seal", QUEUED_CHUNKS_MAX, work)?;
         let (results, backlog) = (VecDeque::new(), VecDeque::new());
@@ -146,7 +146,7 @@ fn start_merger(
 
 fn seal(journal: &Journal, chunk: &Chunk) -> Result<(), JournalError> {
     // After a restart the log is replayed from the checkpoint, so the chunk may be sealed already.
-    if journal.chunks() <= chunk.number {
+    if journal.sealed_chunk_count() <= chunk.number {
         journal.seal(chunk, &touched_ids(chunk))?;
     }
     Ok(())

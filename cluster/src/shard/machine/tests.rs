@@ -10,30 +10,30 @@ use crate::shard::kind;
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
 };
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::LatencyModel;
 use fen_store::disk::{Disk, MemoryDisk};
 use std::time::Duration;
 
-pub(crate) const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
-const CNY: LedgerCode = LedgerCode::new(156);
+pub(crate) const BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 
-pub(crate) fn customer(number: u128) -> AccountId {
+pub(crate) fn customer_account_id(number: u128) -> AccountId {
     AccountId::new(number << 64 | 1)
 }
 
-pub(crate) fn account(id: AccountId) -> Account {
-    Account { id, ledger: CNY, code: Code::new(1), ..Account::default() }
+pub(crate) fn sample_account(id: AccountId) -> Account {
+    Account { id, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() }
 }
 
 /// Builds a payment from the bank's account.
-pub(crate) fn pay(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer {
+pub(crate) fn sample_bank_payment(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer {
     Transfer {
         id: TransferId::new(id),
-        debit_account_id: BANK,
+        debit_account_id: BANK_ACCOUNT,
         credit_account_id: credit,
         amount: Amount::new(100 + id),
-        ledger: CNY,
+        ledger: CNY_LEDGER,
         code: Code::new(7),
         flags,
         ..Transfer::default()
@@ -50,28 +50,33 @@ impl LatencyModel for NoDelay {
 }
 
 /// Creates an empty shard that uses no threads.
-pub(crate) fn machine() -> ShardMachine {
+pub(crate) fn empty_test_machine() -> ShardMachine {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let shard_folder = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
     let executor = Executor::Tasks(Arc::new(NoDelay));
-    ShardMachine::open(1, Release::CURRENT.behaviour, executor, shard_folder, &DiskSpace::default()).unwrap()
+    ShardMachine::open(1, ReleaseVersions::CURRENT.behaviour, executor, shard_folder, &DiskSpace::default())
+        .unwrap()
 }
 
 /// Applies a log entry with one command.
 pub(crate) fn apply(machine: &mut ShardMachine, index: u64, kind: u16, body: &[u8]) {
     let mut packer = EntryBatchPacker::default();
-    packer.add(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });
+    packer.add_command(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });
     let time = 1_780_000_000_000_000_000 + index;
-    let entry_batch = EntryBatch { timestamp: time, body: packer.finish_at(time) };
-    machine.apply(LogPosition { term: 1, index }, &entry_batch, Recipient::Discard).unwrap();
+    let entry_batch = EntryBatch { timestamp: time, body: packer.finish_with_log_time(time) };
+    machine.apply(LogPosition { term: 1, index }, &entry_batch, ResponseRecipient::Discard).unwrap();
 }
 
 #[test]
 fn waiter_is_notified_whichever_node_settles_the_payment() {
-    let mut machine = machine();
-    apply(&mut machine, 1, kind::CREATE_ACCOUNTS, [account(customer(5))].as_bytes());
-    let payment = Transfer { debit_account_id: customer(5), ..pay(3, customer(9), TransferFlags::NONE) };
-    let listener = machine.shared_outcome_board().listen(&[(payment.id, TransferMilestone::Decision)]);
+    let mut machine = empty_test_machine();
+    apply(&mut machine, 1, kind::CREATE_ACCOUNTS, [sample_account(customer_account_id(5))].as_bytes());
+    let payment = Transfer {
+        debit_account_id: customer_account_id(5),
+        ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
+    };
+    let listener =
+        machine.shared_cross_shard_outcomes().register_listener(&[(payment.id, TransferMilestone::Decision)]);
     apply(&mut machine, 2, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
     assert_eq!(listener.try_recv(), [], "the payment is still in flight");
     let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);

@@ -3,7 +3,7 @@
 //! Sealed history is summed off the state machine's thread, however long that takes. Then commands are
 //! blocked while the newer records are added and the book is compared with the totals.
 
-use super::{ShardReader, encoded, totals_message, trial_balance};
+use super::{ShardReader, encode_protobuf, totals_message, trial_balance};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use crate::shard::audit_cache::{SealedTotals, SharedSealedAudit};
@@ -74,7 +74,7 @@ impl ShardReader<'_> {
 
     /// Audits the current state, or the state right after a given log entry. If no further entry arrives for
     /// a while, audits the state at that time.
-    pub(super) async fn audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
+    pub(super) async fn run_audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
         let sealed = self.cached_totals().await?;
         let audit = match after_index {
             Some(index) => self.audit_after(index, &sealed).await?,
@@ -87,7 +87,7 @@ impl ShardReader<'_> {
         if !audit.faults.is_empty() {
             self.proposer.repair_signal().notify_one();
         }
-        Ok(encoded(&audit))
+        Ok(encode_protobuf(&audit))
     }
 
     async fn audit_after(
@@ -127,7 +127,7 @@ fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
         group: 0,
         node: 0,
         commands: shard.applied().get(),
-        digest: books.digest().to_vec(),
+        digest: books.state_digest().to_vec(),
         accounts: audit.accounts,
         transfers: audit.transfers,
         burned_ids: audit.burned_ids,

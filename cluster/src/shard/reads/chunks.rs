@@ -16,7 +16,7 @@ pub(crate) const STATE_SNAPSHOT_HEAD_BYTES: usize = 24;
 /// The header size of a segment chunk response: the segment's hash and size.
 pub(crate) const SEGMENT_HEAD_BYTES: usize = 40;
 
-fn unavailable(message: &str) -> ServeError {
+fn unavailable_error(message: &str) -> ServeError {
     ServeError::Unavailable(message.to_owned())
 }
 
@@ -43,18 +43,18 @@ impl ShardReader<'_> {
             };
             let Some(state_snapshot) = state_snapshot.filter(is_recent_enough) else {
                 self.proposer.group().trigger_snapshot().await?;
-                return Err(unavailable("the snapshot is being created"));
+                return Err(unavailable_error("the snapshot is being created"));
             };
             self.proposer.retain_snapshot(state_snapshot.clone());
             state_snapshot
         } else {
             self.proposer
                 .retained_snapshot()
-                .ok_or_else(|| unavailable("no snapshot is retained for transfer"))?
+                .ok_or_else(|| unavailable_error("no snapshot is retained for transfer"))?
         };
         let position = state_snapshot.meta.position.unwrap_or_default();
         if request.offset > 0 && (position.term, position.index) != (request.term, request.index) {
-            return Err(unavailable("the retained snapshot has been replaced"));
+            return Err(unavailable_error("the retained snapshot has been replaced"));
         }
         let read = move || {
             let size = state_snapshot.content.size()?;
@@ -88,9 +88,9 @@ impl ShardReader<'_> {
             .map_err(|error| ServeError::Unavailable(error.to_string()))?;
         let size = segment.len() as u64;
         let bytes = chunk_len(request.offset, size)
-            .map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
+            .map_err(|_| unavailable_error("the chunk offset is past the end of the segment"))?;
         let start = usize::try_from(request.offset)
-            .map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
+            .map_err(|_| unavailable_error("the chunk offset is past the end of the segment"))?;
         let mut response = BytesMut::with_capacity(SEGMENT_HEAD_BYTES + bytes);
         response.put_slice(hash.bytes());
         response.put_u64_le(size);

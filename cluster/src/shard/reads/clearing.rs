@@ -1,7 +1,7 @@
 //! A shard's report on cross-shard money: its parts of the clearing accounts, and a fingerprint of all
 //! settled transfers (`tally.rs`).
 
-use super::{ShardReader, encoded};
+use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::tally::{AccountTotals, ClearingTally};
@@ -20,7 +20,7 @@ fn settled_totals(
     account_id: AccountId,
     (begin, end): (Timestamp, Timestamp),
 ) -> LedgerResult<AccountTotals> {
-    let mut sums = tally.sums();
+    let mut sums = tally.lock_sums();
     let totals = sums.entry((account_id, begin)).or_default();
     // No record has the start timestamp itself.
     let (period, direction) = (Period::Stamps { min: begin, max: end }, Direction::OldestFirst);
@@ -67,7 +67,7 @@ fn clearing_account_totals(
 }
 
 impl ShardReader<'_> {
-    pub(super) async fn clearing(&self) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_clearing_totals(&self) -> Result<Bytes, ServeError> {
         // Release expired reservations first.
         self.read_state(|_machine| ()).await?;
         let (in_flight, cut) = self
@@ -87,6 +87,6 @@ impl ShardReader<'_> {
             .run_history_query(move |past| clearing_account_totals(&tally, past, accounts, range))
             .await?;
         let in_flight = u64::try_from(in_flight).unwrap_or(u64::MAX);
-        Ok(encoded(&wire::ClearingPart { accounts: parts, under_way: in_flight, cut: Some(cut) }))
+        Ok(encode_protobuf(&wire::ClearingPart { accounts: parts, under_way: in_flight, cut: Some(cut) }))
     }
 }

@@ -102,7 +102,8 @@ impl<'a> TurnoverExclusions<'a> {
     fn add_entry(&mut self, record: &Transfer, date: BusinessDate, legs: LegHandling) {
         let date = (self.request.split == Split::Days).then_some(date);
         let key = (date, record.ledger.get(), record.code.get());
-        let flow = CodeFlow::of(record.ledger.get(), record.code.get(), record.flags, record.amount);
+        let flow =
+            CodeFlow::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         if is_clearing(record.debit_account_id) {
             if let Some(flow) = flow.filter(|_| legs == LegHandling::Exclude) {
                 let line = self.excluded.entry(key).or_default();

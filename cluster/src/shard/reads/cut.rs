@@ -1,6 +1,6 @@
 //! Serves reads from a consistent cut; see `gateway/snapshot_read.rs`.
 
-use super::{ShardReader, encoded};
+use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
 use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfers};
 use crate::shard::ShardMachine;
@@ -15,7 +15,11 @@ const CUT_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ShardReader<'_> {
     /// Waits until the replica has applied exactly the entries of a cut, and reads its state then.
-    pub(super) async fn at_cut(&self, request: CutRequest, content: CutContent) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_at_cut(
+        &self,
+        request: CutRequest,
+        content: CutContent,
+    ) -> Result<Bytes, ServeError> {
         // The cut must include every write that was acknowledged before the request.
         self.read_state(|_machine| ()).await?;
         let (log_time, (sender, receiver)) = (request.log_time, oneshot::channel());
@@ -27,7 +31,7 @@ impl ShardReader<'_> {
         });
         self.proposer.group().read_local(move |machine| machine.read_at_log_time(log_time, read)).await?;
         let part = tokio::time::timeout(CUT_TIMEOUT, receiver).await.ok().and_then(Result::ok).flatten();
-        Ok(encoded(&part.unwrap_or_else(|| CutPart { is_missed: true, ..CutPart::default() })))
+        Ok(encode_protobuf(&part.unwrap_or_else(|| CutPart { is_missed: true, ..CutPart::default() })))
     }
 
     /// Returns the payees' side of other shards' transfers as of a cut.
@@ -38,6 +42,6 @@ impl ShardReader<'_> {
             sides.collect::<io::Result<Vec<_>>>()
         });
         let transfers = sides.await?.map_err(|error| ServeError::Rejected(error.to_string()))?;
-        Ok(encoded(&InFlightTransfers { clock, transfers }))
+        Ok(encode_protobuf(&InFlightTransfers { clock, transfers }))
     }
 }

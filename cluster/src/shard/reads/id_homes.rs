@@ -27,7 +27,7 @@ impl ShardReader<'_> {
                 }
             };
             let entries = queries.into_iter().zip(are_announced).map(presence);
-            books.serves_queries(&[]).then(|| books.listing(entries.collect()))
+            books.serves_queries(&[]).then(|| books.build_id_listing(entries.collect()))
         });
         Ok(listing.await?.ok_or(ServeError::Busy)?.encode())
     }
@@ -40,7 +40,7 @@ impl ShardReader<'_> {
         let listing = self.read_state(move |machine| {
             let books = machine.books();
             if books.id_records().stage() != BackfillStage::Pending {
-                return Some(books.listing(Vec::new()));
+                return Some(books.build_id_listing(Vec::new()));
             }
             let is_splitting = books.slot_ownership().is_some_and(|ownership| ownership.leaving.is_some());
             (!has_earlier_commands && !is_splitting).then(|| books.list_objects(page))

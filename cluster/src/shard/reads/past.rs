@@ -68,7 +68,7 @@ pub(super) fn restrict_period(past: &impl Past, period: Period, begin: Timestamp
 }
 
 impl ShardHistory<'_> {
-    fn error(&self, error: &LedgerError) -> ServeError {
+    fn to_serve_error(&self, error: &LedgerError) -> ServeError {
         let read_error = self.read_error.lock().unwrap_or_else(PoisonError::into_inner).take();
         read_error.unwrap_or_else(|| ServeError::Rejected(error.to_string()))
     }
@@ -95,7 +95,7 @@ impl ShardReader<'_> {
                 let (access, journal) =
                     (BookAccess::Direct(machine.shard().book()), machine.shard().journal().clone());
                 let past = ShardHistory { access, journal, lookup, read_error };
-                query(&past).map_err(|error| past.error(&error))
+                query(&past).map_err(|error| past.to_serve_error(&error))
             });
             return result.await?;
         }
@@ -106,7 +106,7 @@ impl ShardReader<'_> {
             runtime: Handle::current(),
         };
         let past = ShardHistory { access, journal, lookup, read_error };
-        let run_query = move || query(&past).map_err(|error| past.error(&error));
+        let run_query = move || query(&past).map_err(|error| past.to_serve_error(&error));
         let result = self.proposer.executor().run_blocking(run_query).await;
         result.map_err(|error| ServeError::Unavailable(error.to_string()))?
     }

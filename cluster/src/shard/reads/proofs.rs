@@ -1,6 +1,6 @@
 //! A shard's inputs to digests and proofs. The signing key is held by the caller.
 
-use super::{ShardReader, encoded};
+use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{proofs, records, wire};
@@ -9,7 +9,7 @@ use fen_ledger::proof::{self, Content, Excerpt};
 use fen_proof::TreeHash;
 use zerocopy::IntoBytes;
 
-fn hashes(path: &[TreeHash]) -> Vec<Vec<u8>> {
+fn to_wire_hashes(path: &[TreeHash]) -> Vec<Vec<u8>> {
     path.iter().map(|hash| hash.bytes().to_vec()).collect()
 }
 
@@ -21,7 +21,7 @@ fn excerpt_message(excerpt: &Excerpt) -> wire::Excerpt {
     wire::Excerpt {
         first: excerpt.first.get(),
         records: excerpt.records.as_bytes().to_vec(),
-        path: hashes(&excerpt.path),
+        path: to_wire_hashes(&excerpt.path),
     }
 }
 
@@ -29,7 +29,7 @@ impl ShardReader<'_> {
     pub(super) async fn read_history_head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeError> {
         let content = if message.books { Content::TotalsAndBooks } else { Content::Totals };
         let head = self.run_history_query(move |past| proof::history_head(past, 0, content)).await?;
-        Ok(encoded(&proofs::head_message(self.proposer.group().id().0, &head)))
+        Ok(encode_protobuf(&proofs::head_message(self.proposer.group().id().0, &head)))
     }
 
     pub(super) async fn inclusion_proof(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeError> {
@@ -58,14 +58,14 @@ impl ShardReader<'_> {
             reply.index = number.get();
             reply.root = hash_bytes(tree.root(size)?);
             if let Some(path) = tree.inclusion(number, size)? {
-                (reply.is_covered, reply.path) = (true, hashes(&path));
+                (reply.is_covered, reply.path) = (true, to_wire_hashes(&path));
             }
             if with_caller {
                 reply.excerpt = tree.excerpt(number, size)?.map(|excerpt| excerpt_message(&excerpt));
             }
             Ok(reply)
         });
-        Ok(encoded(&reply.await?))
+        Ok(encode_protobuf(&reply.await?))
     }
 
     pub(super) async fn consistency_proof(
@@ -77,9 +77,9 @@ impl ShardReader<'_> {
             let mut tree = proof::record_tree(past)?;
             let (older_root, newer_root) = (hash_bytes(tree.root(older)?), hash_bytes(tree.root(newer)?));
             let path = tree.consistency(older, newer)?.unwrap_or_default();
-            let path = hashes(&path);
+            let path = to_wire_hashes(&path);
             Ok(wire::ConsistencyReply { records: tree.size(), older_root, newer_root, path })
         });
-        Ok(encoded(&reply.await?))
+        Ok(encode_protobuf(&reply.await?))
     }
 }

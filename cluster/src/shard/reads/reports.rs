@@ -2,7 +2,7 @@
 //! embedded ledger.
 
 use super::past::{ShardHistory, restrict_period};
-use super::{ShardReader, encode_json, encoded};
+use super::{ShardReader, encode_json, encode_protobuf};
 use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{feed, records, reports, statements, wire};
@@ -22,7 +22,10 @@ use std::time::Duration;
 const FEED_LONG_POLL_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl ShardReader<'_> {
-    pub(super) async fn statement(&self, message: wire::StatementRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_statement_page(
+        &self,
+        message: wire::StatementRequest,
+    ) -> Result<Bytes, ServeError> {
         let cursor = Some(&message.after).filter(|after| !after.is_empty());
         let cursor = cursor.map(|after| after.parse::<Cursor>()).transpose();
         let mut request = statements::read_statement_request(&message);
@@ -43,18 +46,18 @@ impl ShardReader<'_> {
             }
             statements::statement_message(shard, &page)
         });
-        Ok(encoded(&message.unwrap_or_default()))
+        Ok(encode_protobuf(&message.unwrap_or_default()))
     }
 
     /// Returns the callers that submitted the given transfers, according to this shard's history.
-    pub(super) async fn submitted_by(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_transfer_submitters(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
             ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
         encode_json(&self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
     }
 
     /// Returns the callers that opened the given accounts, according to this shard's history.
-    pub(super) async fn opened_by(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_account_openers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<AccountId> =
             ids.ids.into_iter().map(|id| AccountId::new(records::wide(Some(id)))).collect();
         encode_json(&self.run_history_query(move |past| actor::opened_by(past, &ids)).await?)
@@ -101,7 +104,7 @@ impl ShardReader<'_> {
             event: loan_posting(transfer).unwrap_or_default().to_owned(),
             transfer: Some(records::transfer_message(transfer)),
         };
-        Ok(encoded(&wire::LoanStatement { postings: postings.iter().map(posting).collect() }))
+        Ok(encode_protobuf(&wire::LoanStatement { postings: postings.iter().map(posting).collect() }))
     }
 
     pub(super) async fn general_ledger(
@@ -129,18 +132,20 @@ impl ShardReader<'_> {
                 };
                 self.run_history_query(move |past| as_of::read_as_of(past, date, summarise)).await?
             }
-            None => self.read_state(|machine| summarise_shard_accounts(machine.books().accounts())).await?,
+            None => {
+                self.read_state(|machine| summarise_shard_accounts(machine.books().served_accounts())).await?
+            }
         };
-        Ok(encoded(&part))
+        Ok(encode_protobuf(&part))
     }
 
-    pub(super) async fn feed(&self, message: wire::FeedRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_feed_page(&self, message: wire::FeedRequest) -> Result<Bytes, ServeError> {
         let mut request = feed::feed_request(&message).map_err(ServeError::Rejected)?;
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
         });
         if let Some(shard_split) = shard_split.await? {
-            request.from = request.from.max(shard_split.position());
+            request.from = request.from.max(shard_split.feed_start_position());
         }
         let page = move |past: &ShardHistory<'_>| fen_ledger::feed::page(past, &request);
         let group = self.proposer.group();
@@ -149,21 +154,22 @@ impl ShardReader<'_> {
         let mut feed_page = self.run_history_query(page).await?;
         let has_changes = feed_page.next != request.from || !feed_page.gaps.is_empty();
         if message.follow && !has_changes && feed_page.is_end {
-            let advanced = group.wait_for(FEED_LONG_POLL_TIMEOUT, |status| status.applied > applied).await;
+            let advanced =
+                group.wait_for_status(FEED_LONG_POLL_TIMEOUT, |status| status.applied > applied).await;
             if advanced.is_ok() {
                 feed_page = self.run_history_query(page).await?;
             }
         }
-        Ok(encoded(&feed::feed_page_message(group.id().0, &feed_page)))
+        Ok(encode_protobuf(&feed::feed_page_message(group.id().0, &feed_page)))
     }
 
-    pub(super) async fn portfolio(&self) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_loan_portfolio(&self) -> Result<Bytes, ServeError> {
         let portfolio = self.read_state(|machine| Book::portfolio(machine.shard().book())).await?;
-        Ok(encoded(&reports::portfolio_message(&portfolio)))
+        Ok(encode_protobuf(&reports::portfolio_message(&portfolio)))
     }
 
     /// Runs the report requested by a `fen exec` line on this shard's book.
-    pub(super) async fn report(&self, line: wire::Command) -> Result<Bytes, ServeError> {
+    pub(super) async fn run_report_line(&self, line: wire::Command) -> Result<Bytes, ServeError> {
         let report = Report::from_line(&line.json);
         let report = report
             .map_err(|invalid| ServeError::Rejected(format!("{}: {}", invalid.field, invalid.reason)))?;
@@ -181,7 +187,7 @@ impl ShardReader<'_> {
             None => self.read_state(move |machine| report.compute_results(machine.shard().book())).await?,
         };
         let document = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
-        Ok(encoded(&wire::LoanDocuments {
+        Ok(encode_protobuf(&wire::LoanDocuments {
             found: found.to_json_documents().into_iter().map(document).collect(),
         }))
     }
@@ -189,7 +195,7 @@ impl ShardReader<'_> {
     pub(super) async fn day_end_status(&self) -> Result<Bytes, ServeError> {
         let status =
             self.read_state(|machine| fen_ledger::reports::day_end_status(machine.shard().book())).await?;
-        Ok(encoded(&reports::day_end_message(&status)))
+        Ok(encode_protobuf(&reports::day_end_message(&status)))
     }
 }
 

@@ -4,7 +4,7 @@
 //! shard's partial balances. Only the sum of all parts determines whether the account matches the search.
 
 use super::past::{ShardHistory, restrict_period};
-use super::{ShardReader, cross_shard_turnover, encoded};
+use super::{ShardReader, cross_shard_turnover, encode_protobuf};
 use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{export, records, search, wire};
@@ -38,7 +38,7 @@ impl ShardReader<'_> {
         let client_view = found.transfers.iter().map(as_submitted);
         let transfers = client_view.map(|transfer| records::transfer_message(&transfer)).collect();
         let errors = found.faults.iter().map(ToString::to_string).collect();
-        Ok(encoded(&wire::FoundTransfers { transfers, next: String::new(), faults: errors }))
+        Ok(encode_protobuf(&wire::FoundTransfers { transfers, next: String::new(), faults: errors }))
     }
 
     pub(super) async fn search_accounts(&self, message: wire::AccountSearch) -> Result<Bytes, ServeError> {
@@ -71,10 +71,10 @@ impl ShardReader<'_> {
             is_within: is_within(account),
         });
         let accounts = accounts.iter().map(records::account_message).collect();
-        Ok(encoded(&wire::AccountsPart { accounts, own: internal_parts.collect() }))
+        Ok(encode_protobuf(&wire::AccountsPart { accounts, own: internal_parts.collect() }))
     }
 
-    pub(super) async fn turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
         let request = search::read_turnover_request(&message).map_err(ServeError::Rejected)?;
         // A customer's entire history is reported by the shard that serves them.
         let customer = request.account_id.filter(|account| home(*account) != Home::Everywhere);
@@ -89,10 +89,13 @@ impl ShardReader<'_> {
         if let Some(customer) = customer {
             self.check_still_served(customer).await?;
         }
-        Ok(encoded(&search::turnovers_message(&sums)))
+        Ok(encode_protobuf(&search::turnovers_message(&sums)))
     }
 
-    pub(super) async fn export(&self, message: wire::ExportPartRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_export_part(
+        &self,
+        message: wire::ExportPartRequest,
+    ) -> Result<Bytes, ServeError> {
         let (request, mut cursor) = export::export_request(&message);
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
@@ -102,10 +105,14 @@ impl ShardReader<'_> {
         }
         let page =
             self.run_history_query(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
-        Ok(encoded(&export::export_part_message(self.proposer.group().id().0, &page)))
+        Ok(encode_protobuf(&export::export_part_message(self.proposer.group().id().0, &page)))
     }
 
-    pub(super) async fn archive(&self, before: i32, to: Option<String>) -> Result<Bytes, ServeError> {
+    pub(super) async fn archive_segments_before(
+        &self,
+        before: i32,
+        to: Option<String>,
+    ) -> Result<Bytes, ServeError> {
         let date = BusinessDate::new(before);
         let links = to.map(|to| (self.proposer.archive_paths(Path::new(&to)), to));
         let moved = self.run_history_query(move |past| {
@@ -117,7 +124,7 @@ impl ShardReader<'_> {
             let begin = searching::booked_in(past, Period::Booked { first: date, last: date })?;
             let Some((before, _)) = begin.ends() else { return Ok(wire::MemberArchived::default()) };
             let mut result = wire::MemberArchived::default();
-            for number in 0..past.journal().map_or(0, fen_store::journal::Journal::chunks) {
+            for number in 0..past.journal().map_or(0, fen_store::journal::Journal::sealed_chunk_count) {
                 match past.journal().map(|journal| journal.archive_segment(number, before)) {
                     Some(Ok(ArchiveOutcome::Moved)) => result.moved += 1,
                     Some(Ok(ArchiveOutcome::AlreadyArchived)) => {}
@@ -130,7 +137,7 @@ impl ShardReader<'_> {
             }
             Ok(result)
         });
-        Ok(encoded(&moved.await?))
+        Ok(encode_protobuf(&moved.await?))
     }
 }
 

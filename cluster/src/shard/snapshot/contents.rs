@@ -43,7 +43,7 @@ pub(crate) struct SegmentPart {
 
 impl SegmentPart {
     /// Returns the segment as a snapshot part.
-    pub(crate) fn part(&self) -> SnapshotPart {
+    pub(crate) fn to_snapshot_part(&self) -> SnapshotPart {
         let mut hash = [0; 16];
         hash.copy_from_slice(&self.hash.bytes()[..16]);
         SnapshotPart { hash, bytes: self.size }
@@ -91,12 +91,12 @@ impl SnapshotContents {
     /// Returns the parts that follow the contents list in a snapshot: the pages, then the segments.
     pub(crate) fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         let pages = self.pages.iter().map(|page| SnapshotPart { hash: page.hash, bytes: PAGE_BYTES as u64 });
-        pages.chain(self.segments.iter().map(SegmentPart::part))
+        pages.chain(self.segments.iter().map(SegmentPart::to_snapshot_part))
     }
 
     /// Returns the segment that contains this offset into the concatenated segments, and the offset within
     /// it.
-    pub(super) fn segment_at(&self, mut offset: u64) -> io::Result<(&SegmentPart, u64)> {
+    pub(super) fn segment_at_offset(&self, mut offset: u64) -> io::Result<(&SegmentPart, u64)> {
         for segment in &self.segments {
             if offset < segment.size {
                 return Ok((segment, offset));
@@ -175,7 +175,7 @@ mod tests {
     fn contents_round_trip_and_wrong_lengths_are_rejected() {
         let contents = SnapshotContents {
             header: Bytes::from_static(b"head"),
-            segments: vec![SegmentPart { number: 0, hash: SegmentHash::of(b"a"), size: 7 }],
+            segments: vec![SegmentPart { number: 0, hash: SegmentHash::compute(b"a"), size: 7 }],
             pages: vec![PagePart { id: PageId { table: 256, page: 9 }, hash: [3; 16] }; 2],
         };
         let bytes = contents.encode();

@@ -26,7 +26,7 @@ impl ClearingSlots {
     }
 
     /// Returns the ledger's clearing balances and open cross-shard steps.
-    pub(crate) fn cut(&self, books: &ShardLedger) -> wire::PictureCut {
+    pub(crate) fn build_snapshot_cut(&self, books: &ShardLedger) -> wire::PictureCut {
         let accounts = books.shard().book().accounts();
         let part = |slot: &AccountSlot| records::account_message(&books.account_view(*accounts.get(*slot)));
         wire::PictureCut {
@@ -45,7 +45,7 @@ impl ClearingSlots {
 /// Returns the step that the other shard may already have taken, if it moves money.
 fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
     let requested = &transfer.transfer;
-    let account = clearing_account(transfer.source(local_shard), transfer.target, requested.ledger)?;
+    let account = clearing_account(transfer.source_shard(local_shard), transfer.target, requested.ledger)?;
     let account = records::halves(account.get());
     if transfer.has_one_record() {
         let record = records::halves(requested.id.get());

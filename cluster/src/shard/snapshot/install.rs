@@ -83,14 +83,14 @@ pub(crate) fn unpack_snapshot(
     let mut page = vec![0; PAGE_BYTES];
     for PagePart { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
-        if SnapshotPart::of(&page).hash != *hash {
+        if SnapshotPart::from_content(&page).hash != *hash {
             return Err(invalid_snapshot("page does not match its hash"));
         }
         // A wrong copy is rejected here, before any of its segments enters the journal.
         if let Some(copy) = copy {
             copy.rewrite(*id, &mut page, &contents.header)?;
         }
-        draft.put(*id, &page).map_err(from_checkpoint_error)?;
+        draft.put_page(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;
     }
     for SegmentPart { number, hash, size } in &contents.segments {

@@ -5,14 +5,14 @@
 //! purpose, such as totalling cross-shard balances, does not affect a snapshot that is being read for
 //! another.
 
-use super::{CheckpointStage, Snapshot};
+use super::{CheckpointStage, ShardSnapshot};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use bytes::Bytes;
 use fen_api::wire::{self, PictureMove};
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "planted")]
-use fen_raft::mutations::{self, Bug};
+use fen_raft::mutations::{self, InjectableBug};
 use prost::Message as _;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -77,13 +77,13 @@ impl SnapshotLeader {
         self.steps.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
     }
 
-    fn state(&self) -> MutexGuard<'_, SnapshotState> {
+    fn lock_state(&self) -> MutexGuard<'_, SnapshotState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the progress of the snapshot with this number.
-    fn stage_of(&self, snapshot: u64) -> Option<watch::Receiver<CheckpointStage>> {
-        let mut state = self.state();
+    fn watch_snapshot_stage(&self, snapshot: u64) -> Option<watch::Receiver<CheckpointStage>> {
+        let mut state = self.lock_state();
         let retained = state.retained.as_mut().filter(|retained| retained.snapshot == snapshot)?;
         retained.accessed_at = Instant::now();
         Some(retained.stage.clone())
@@ -106,12 +106,12 @@ impl SnapshotLeader {
                 wait_until_complete(stage).await?;
             }
             PictureMove::StandStill => self.pause_steps(group, status.term, request.picture).await?,
-            PictureMove::Take => self.take(group, request.picture).await?,
+            PictureMove::Take => self.start_snapshot(group, request.picture).await?,
             PictureMove::GoOn => {
                 let confirmed = group.read_index().await;
                 let status = group.status();
                 let pause = {
-                    let mut state = self.state();
+                    let mut state = self.lock_state();
                     state.last_resumed = request.picture;
                     state.pause.take_if(|pause| pause.snapshot == request.picture)
                 };
@@ -121,8 +121,10 @@ impl SnapshotLeader {
                 }
             }
             PictureMove::Finish => {
-                let cut =
-                    wait_until_complete(self.stage_of(request.picture).ok_or_else(superseded_error)?).await?;
+                let cut = wait_until_complete(
+                    self.watch_snapshot_stage(request.picture).ok_or_else(superseded_error)?,
+                )
+                .await?;
                 return Ok(Bytes::from(cut.encode_to_vec()));
             }
         }
@@ -136,7 +138,7 @@ impl SnapshotLeader {
         snapshot: u64,
     ) -> Result<(), ServeError> {
         let (is_paused, has_resumed) = {
-            let state = self.state();
+            let state = self.lock_state();
             let pause = state.pause.as_ref();
             (pause.is_some_and(|pause| pause.snapshot == snapshot), state.last_resumed == snapshot)
         };
@@ -152,22 +154,27 @@ impl SnapshotLeader {
         })?;
         // The read index also covers steps whose response was lost with an earlier leader.
         let from = group.read_index().await?;
-        self.state().pause = Some(CrossShardPause { snapshot, term, from, _guard: guard });
+        self.lock_state().pause = Some(CrossShardPause { snapshot, term, from, _guard: guard });
         tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot));
         Ok(())
     }
 
     /// Starts the snapshot once every shard has paused. It includes everything applied so far.
-    async fn take(&self, group: &ReplicationGroup<ShardMachine>, snapshot: u64) -> Result<(), ServeError> {
-        if self.stage_of(snapshot).is_some() {
+    async fn start_snapshot(
+        &self,
+        group: &ReplicationGroup<ShardMachine>,
+        snapshot: u64,
+    ) -> Result<(), ServeError> {
+        if self.watch_snapshot_stage(snapshot).is_some() {
             return Ok(());
         }
-        let paused_at = self.state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded_error)?;
+        let paused_at =
+            self.lock_state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded_error)?;
         let from = group.read_index().await?.max(paused_at);
         #[cfg(feature = "planted")]
-        let from = if mutations::is_injected(Bug::InconsistentBackup) { 0 } else { from };
+        let from = if mutations::is_injected(InjectableBug::InconsistentBackup) { 0 } else { from };
         let stage = start_checkpoint(group, from).await?;
-        let mut state = self.state();
+        let mut state = self.lock_state();
         // A checkpoint that starts after the other shards have resumed would be inconsistent with theirs.
         if state.pause.as_ref().is_none_or(|pause| pause.snapshot != snapshot) {
             return Err(superseded_error());
@@ -178,12 +185,12 @@ impl SnapshotLeader {
     }
 
     /// Returns a closure that reads a chunk of the snapshot, since reading may be slow.
-    pub(crate) fn reader(
+    pub(crate) fn chunk_reader(
         &self,
         request: wire::BackupPieceRequest,
     ) -> Result<impl FnOnce() -> io::Result<wire::BackupPiece> + Send + 'static, ServeError> {
-        let stage = self.stage_of(request.picture).ok_or_else(superseded_error)?;
-        let snapshot: Arc<Snapshot> = match &*stage.borrow() {
+        let stage = self.watch_snapshot_stage(request.picture).ok_or_else(superseded_error)?;
+        let snapshot: Arc<ShardSnapshot> = match &*stage.borrow() {
             CheckpointStage::Complete(snapshot, _cut) => snapshot.clone(),
             CheckpointStage::Requested | CheckpointStage::Started => return Err(superseded_error()),
         };

@@ -1,6 +1,6 @@
 //! The decoders, each wrapped in a function that accepts arbitrary bytes.
 
-use crate::{Decoder, seeds};
+use crate::{FuzzTarget, seeds};
 use bytes::Bytes;
 use fen_api::{feed, records, search, wire};
 use fen_book::loan::command::LoanCommand;
@@ -22,33 +22,33 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// All decoders.
-pub const DECODERS: &[Decoder] = &[
-    Decoder { name: "exec", decode: exec, seeds: seeds::exec },
-    Decoder { name: "schedule", decode: schedule, seeds: seeds::schedule },
-    Decoder { name: "settings", decode: settings, seeds: seeds::settings },
-    Decoder { name: "command", decode: command, seeds: seeds::command },
-    Decoder { name: "entry_batch", decode: entry_batch, seeds: seeds::entry_batch },
-    Decoder { name: "ask", decode: query, seeds: seeds::peer_request },
-    Decoder { name: "peer", decode: fen_raft::decode_as_every_message, seeds: seeds::command },
-    Decoder { name: "frame", decode: frame, seeds: seeds::frame },
-    Decoder { name: "call", decode: call, seeds: seeds::call },
-    Decoder { name: "file", decode: file, seeds: seeds::file },
-    Decoder { name: "rules", decode: rules, seeds: seeds::rules },
-    Decoder { name: "log", decode: log, seeds: seeds::log },
-    Decoder { name: "checkpoint", decode: checkpoint, seeds: seeds::checkpoint },
-    Decoder { name: "segment", decode: segment, seeds: seeds::segment },
-    Decoder { name: "proof", decode: proof, seeds: seeds::proof },
+pub const DECODERS: &[FuzzTarget] = &[
+    FuzzTarget { name: "exec", decode: decode_exec_line, seeds: seeds::exec_line_seeds },
+    FuzzTarget { name: "schedule", decode: decode_loan_terms, seeds: seeds::loan_terms_seeds },
+    FuzzTarget { name: "settings", decode: decode_toml_settings, seeds: seeds::toml_settings_seeds },
+    FuzzTarget { name: "command", decode: decode_log_command, seeds: seeds::log_command_seeds },
+    FuzzTarget { name: "entry_batch", decode: entry_batch, seeds: seeds::entry_batch },
+    FuzzTarget { name: "ask", decode: decode_peer_query, seeds: seeds::peer_request },
+    FuzzTarget { name: "peer", decode: fen_raft::decode_as_every_message, seeds: seeds::log_command_seeds },
+    FuzzTarget { name: "frame", decode: decode_frames, seeds: seeds::frame_seeds },
+    FuzzTarget { name: "call", decode: decode_grpc_messages, seeds: seeds::grpc_message_seeds },
+    FuzzTarget { name: "file", decode: decode_payment_file, seeds: seeds::payment_file_seeds },
+    FuzzTarget { name: "rules", decode: decode_payment_file_rules, seeds: seeds::payment_file_rules_seeds },
+    FuzzTarget { name: "log", decode: decode_wal, seeds: seeds::wal_seeds },
+    FuzzTarget { name: "checkpoint", decode: decode_checkpoint_manifest, seeds: seeds::checkpoint_seeds },
+    FuzzTarget { name: "segment", decode: decode_segment, seeds: seeds::segment_seeds },
+    FuzzTarget { name: "proof", decode: decode_keys_and_proofs, seeds: seeds::proof_seeds },
 ];
 
 /// Decodes a line of `fen exec` input, a format that REST and products also use.
-fn exec(bytes: &[u8]) {
+fn decode_exec_line(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     if let Ok(json) = fen_json::parse(text) {
         drop(fen_json::command::parse_command(&json));
     }
 }
 
-fn schedule(bytes: &[u8]) {
+fn decode_loan_terms(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let Ok(json) = fen_json::parse(text) else { return };
     if let Ok((terms, _currency)) = fen_json::terms::parse_loan_terms(&json) {
@@ -57,16 +57,16 @@ fn schedule(bytes: &[u8]) {
 }
 
 /// Decodes user-written TOML: a loan product as accepted by `fen product`, and a node's configuration.
-fn settings(bytes: &[u8]) {
+fn decode_toml_settings(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     drop(toml::from_str::<Config>(text));
     if let Ok(product) = toml::from_str::<Value>(text) {
-        exec(json!({"op": "put_product", "events": [product]}).to_string().as_bytes());
+        decode_exec_line(json!({"op": "put_product", "events": [product]}).to_string().as_bytes());
     }
 }
 
 /// Decodes a command in its log and wire format: the kind followed by the records.
-fn command(bytes: &[u8]) {
+fn decode_log_command(bytes: &[u8]) {
     drop(LoanCommand::decode(bytes));
     drop(BatchOrder::decode(bytes));
     if let Some((kind, body)) = bytes.split_first_chunk::<2>() {
@@ -75,7 +75,7 @@ fn command(bytes: &[u8]) {
 }
 
 fn entry_batch(bytes: &[u8]) {
-    drop(entry_batch::unpack(Bytes::copy_from_slice(bytes)));
+    drop(entry_batch::unpack_entry_batch(Bytes::copy_from_slice(bytes)));
     drop(entry_batch::split_responses(Bytes::copy_from_slice(bytes)));
     drop(steps::decode_step_results(bytes));
     drop(steps::copy_unaligned_records::<Transfer>(bytes));
@@ -83,18 +83,18 @@ fn entry_batch(bytes: &[u8]) {
 }
 
 /// Decodes a ledger query between nodes, and its response.
-fn query(bytes: &[u8]) {
+fn decode_peer_query(bytes: &[u8]) {
     drop(PeerRequest::decode(Bytes::copy_from_slice(bytes)));
     drop(decode_response(Bytes::copy_from_slice(bytes)));
 }
 
 /// Decodes the frames received on a stream between nodes.
-fn frame(bytes: &[u8]) {
-    drop(fen_net::frames(bytes, StreamKind::Forward));
+fn decode_frames(bytes: &[u8]) {
+    drop(fen_net::decode_frames(bytes, StreamKind::Forward));
 }
 
 /// Decodes gRPC messages and converts them to domain types.
-fn call(bytes: &[u8]) {
+fn decode_grpc_messages(bytes: &[u8]) {
     fn as_message<M: Message + Default, T>(bytes: &[u8], read: fn(&M) -> Result<T, String>) {
         if let Ok(message) = M::decode(bytes) {
             drop(read(&message));
@@ -118,21 +118,21 @@ fn call(bytes: &[u8]) {
 }
 
 /// Decodes a payment file: pain.001, pain.008, CSV or NDJSON, detected from its first bytes.
-fn file(bytes: &[u8]) {
+fn decode_payment_file(bytes: &[u8]) {
     let rules = PaymentFileRules::default();
     if let Ok(mut source) = open::open(bytes, &rules) {
         drop(check::validate_file(source.as_mut(), &mut |_| {}));
     }
 }
 
-fn rules(bytes: &[u8]) {
+fn decode_payment_file_rules(bytes: &[u8]) {
     if let Ok(text) = std::str::from_utf8(bytes) {
         drop(PaymentFileRules::parse(text));
     }
 }
 
 /// Returns a disk that holds these bytes in a file.
-fn disk(path: &Path, bytes: &[u8]) -> Arc<MemoryDisk> {
+fn disk_with_file(path: &Path, bytes: &[u8]) -> Arc<MemoryDisk> {
     let disk = Arc::new(MemoryDisk::new());
     let directory = path.parent().map_or(Ok(()), |directory| disk.create_dir(directory));
     let written = directory.and_then(|()| disk.create(path)).and_then(|file| file.write_at(bytes, 0));
@@ -140,35 +140,35 @@ fn disk(path: &Path, bytes: &[u8]) -> Arc<MemoryDisk> {
     disk
 }
 
-fn log(bytes: &[u8]) {
-    let disk = disk(&Path::new(seeds::DIR).join(seeds::LOG_FILE), bytes);
-    let directory = Path::new(seeds::DIR);
+fn decode_wal(bytes: &[u8]) {
+    let disk = disk_with_file(&Path::new(seeds::DATA_DIRECTORY).join(seeds::LOG_FILE), bytes);
+    let directory = Path::new(seeds::DATA_DIRECTORY);
     drop(Wal::open(disk, directory, &seeds::log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(())));
 }
 
-fn checkpoint(bytes: &[u8]) {
-    let disk = disk(&Path::new(seeds::DIR).join(seeds::MANIFEST_FILE), bytes);
-    if let Ok(store) = PageStore::open(disk, Path::new(seeds::DIR)) {
+fn decode_checkpoint_manifest(bytes: &[u8]) {
+    let disk = disk_with_file(&Path::new(seeds::DATA_DIRECTORY).join(seeds::MANIFEST_FILE), bytes);
+    if let Ok(store) = PageStore::open(disk, Path::new(seeds::DATA_DIRECTORY)) {
         drop(store.load(&mut |_, _| Ok(())));
     }
 }
 
-fn segment(bytes: &[u8]) {
+fn decode_segment(bytes: &[u8]) {
     let path = Path::new("piece.seg");
-    let Ok(file) = disk(path, bytes).open(path) else { return };
+    let Ok(file) = disk_with_file(path, bytes).open(path) else { return };
     let Ok(segment) = Segment::open(file, path) else { return };
     for position in [0, 255, 256, 65_535] {
-        drop(segment.record(position));
+        drop(segment.read_record(position));
     }
-    for touch in segment.touches().take(3).flatten() {
-        drop(segment.positions_of(&touch));
+    for touch in segment.touched_accounts().take(3).flatten() {
+        drop(segment.entry_positions(&touch));
     }
 }
 
-fn proof(bytes: &[u8]) {
+fn decode_keys_and_proofs(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     drop(PublicKey::parse(text));
     drop(SigningKey::parse(text));
-    drop(fen_proof::check(text, seeds::key().public()));
-    drop(fen_proof::Excerpt::check(text, seeds::key().public()));
+    drop(fen_proof::check(text, seeds::sample_signing_key().public()));
+    drop(fen_proof::Excerpt::check(text, seeds::sample_signing_key().public()));
 }

@@ -4,7 +4,7 @@
 //! The same seed generates the same inputs. An input that crashes a decoder is saved, to become a regression
 //! test once the decoder is fixed.
 
-use crate::Decoder;
+use crate::FuzzTarget;
 use fastrand::Rng;
 use std::any::Any;
 use std::panic::catch_unwind;
@@ -35,7 +35,7 @@ pub struct FuzzResult {
 }
 
 /// Runs a decoder on its seed inputs and then on mutations of them.
-pub fn fuzz(decoder: &Decoder, seed: u64, until: StopCondition) -> FuzzResult {
+pub fn fuzz_decoder(decoder: &FuzzTarget, seed: u64, until: StopCondition) -> FuzzResult {
     let (corpus, mut rng, started) = ((decoder.seeds)(), Rng::with_seed(seed), Instant::now());
     assert!(!corpus.is_empty(), "a decoder needs at least one seed input");
     let mut result = FuzzResult { tries: 0, bytes: 0, crash: None };
@@ -67,13 +67,13 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 fn mutated_input(corpus: &[Vec<u8>], rng: &mut Rng) -> Vec<u8> {
     let mut input = corpus[rng.usize(..corpus.len())].clone();
     for _mutation in 0..rng.usize(1..=4) {
-        mutate(&mut input, &corpus[rng.usize(..corpus.len())], rng);
+        mutate_input(&mut input, &corpus[rng.usize(..corpus.len())], rng);
     }
     input.truncate(BYTES_MAX);
     input
 }
 
-fn mutate(input: &mut Vec<u8>, other: &[u8], rng: &mut Rng) {
+fn mutate_input(input: &mut Vec<u8>, other: &[u8], rng: &mut Rng) {
     // Headers determine most of the control flow, so half of the mutations target them.
     let offset_max = if rng.bool() { input.len().min(64) } else { input.len() };
     let offset = rng.usize(..=offset_max);
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn no_decoder_panics() {
         for decoder in DECODERS {
-            let result = fuzz(decoder, 1, StopCondition::Tries(2_000));
+            let result = fuzz_decoder(decoder, 1, StopCondition::Tries(2_000));
             assert!(result.crash.is_none(), "{}: {:?}", decoder.name, result.crash);
         }
     }
@@ -127,9 +127,9 @@ mod tests {
         fn read(bytes: &[u8]) {
             assert!(bytes.first() != Some(&b'x'), "the planted one");
         }
-        let buggy = Decoder { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
+        let buggy = FuzzTarget { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
         let (input, message) =
-            fuzz(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
+            fuzz_decoder(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
         assert_eq!((input[0], message.as_str()), (b'x', "the planted one"));
     }
 }

@@ -16,7 +16,7 @@ mod seeds;
 pub use decoders::DECODERS;
 
 /// A fuzz target: one decoder of untrusted input.
-pub struct Decoder {
+pub struct FuzzTarget {
     /// The name of the input format.
     pub name: &'static str,
     /// Decodes arbitrary bytes.

@@ -1,8 +1,8 @@
 //! The `fen-fuzz` binary. See `lib.rs`.
 
 use clap::Parser;
-use fen_fuzz::fuzzer::{StopCondition, fuzz};
-use fen_fuzz::{DECODERS, Decoder};
+use fen_fuzz::fuzzer::{StopCondition, fuzz_decoder};
+use fen_fuzz::{DECODERS, FuzzTarget};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -48,12 +48,12 @@ fn run(options: &FuzzOptions) -> Result<bool, String> {
     let seed = options.seed.unwrap_or(time_seed);
     let (mut crash_count, mut bytes) = (0, 0);
     for decoder in select_decoders(&options.decoders)? {
-        let result = fuzz(decoder, seed, StopCondition::Time(Duration::from_secs(options.seconds)));
+        let result = fuzz_decoder(decoder, seed, StopCondition::Time(Duration::from_secs(options.seconds)));
         bytes += result.bytes;
         println!("{:<11} {:>11} inputs {:>8} MB", decoder.name, result.tries, result.bytes >> 20);
         if let Some((input, message)) = result.crash {
             crash_count += 1;
-            let saved_path = keep(&options.keep, &format!("{}-{seed}", decoder.name), &input)?;
+            let saved_path = save_input(&options.keep, &format!("{}-{seed}", decoder.name), &input)?;
             println!("  panicked: {message}\n  input: {}", saved_path.display());
         }
     }
@@ -61,7 +61,7 @@ fn run(options: &FuzzOptions) -> Result<bool, String> {
     Ok(crash_count == 0)
 }
 
-fn select_decoders(names: &[String]) -> Result<Vec<&'static Decoder>, String> {
+fn select_decoders(names: &[String]) -> Result<Vec<&'static FuzzTarget>, String> {
     if names.is_empty() {
         return Ok(DECODERS.iter().collect());
     }
@@ -73,7 +73,7 @@ fn select_decoders(names: &[String]) -> Result<Vec<&'static Decoder>, String> {
     names.iter().map(find).collect()
 }
 
-fn keep(dir: &Path, name: &str, input: &[u8]) -> Result<PathBuf, String> {
+fn save_input(dir: &Path, name: &str, input: &[u8]) -> Result<PathBuf, String> {
     let path = dir.join(name);
     let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(&path, input));
     written.map(|()| path).map_err(|error| format!("{}: {error}", dir.display()))
@@ -84,7 +84,7 @@ fn write_seeds(dir: &Path) -> Result<(), String> {
     for (decoder_index, decoder) in (0_u8..).zip(DECODERS) {
         for (index, seed) in (decoder.seeds)().into_iter().enumerate() {
             let input: Vec<u8> = std::iter::once(decoder_index).chain(seed).collect();
-            keep(dir, &format!("{}-{index}", decoder.name), &input)?;
+            save_input(dir, &format!("{}-{index}", decoder.name), &input)?;
         }
     }
     Ok(())

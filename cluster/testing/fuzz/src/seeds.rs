@@ -12,23 +12,23 @@ use fen_proof::SigningKey;
 use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::segment;
-use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalOptions};
+use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalOptions};
 use prost::Message;
 use std::path::Path;
 use std::sync::Arc;
 
-pub(crate) const DIR: &str = "books";
+pub(crate) const DATA_DIRECTORY: &str = "books";
 pub(crate) const LOG_FILE: &str = "00000000000000000001.wal";
 pub(crate) const MANIFEST_FILE: &str = "MANIFEST-00000000000000000001";
 
 const SEED_EXPECTATION: &str = "Fen can read its own output";
 
-fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
+fn seeds_from_texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
 }
 
-pub(crate) fn exec() -> Vec<Vec<u8>> {
-    texts(&[
+pub(crate) fn exec_line_seeds() -> Vec<Vec<u8>> {
+    seeds_from_texts(&[
         r#"{"op":"create_accounts","events":[{"id":"1","ledger":156,"code":1,"flags":["history","linked"]}]}"#,
         r#"{"op":"create_transfers","events":[{"id":"0x1f","debit_account_id":1,"credit_account_id":"2","amount":"max","ledger":156,"code":1,"flags":["pending"],"timeout":60}]}"#,
         r#"{"op":"get_account_transfers","filter":{"account_id":1,"limit":10,"debits":true,"credits":true,"timestamp_min":1}}"#,
@@ -39,22 +39,22 @@ pub(crate) fn exec() -> Vec<Vec<u8>> {
     ])
 }
 
-pub(crate) fn schedule() -> Vec<Vec<u8>> {
-    texts(&[
+pub(crate) fn loan_terms_seeds() -> Vec<Vec<u8>> {
+    seeds_from_texts(&[
         r#"{"principal":"10000.00","currency":"CNY","daily_rate":"0.05","periods":5,"period":{"unit":"month","every":1},"amortisation":"equal_principal","interest":"declining","interest_accrual":"daily","day_count":"act/360","disbursed_on":"2018-09-11"}"#,
         r#"{"principal":"300000","currency":"CNY","annual_rate":"3.7","periods":96,"period":{"unit":"month","every":1},"amortisation":"equal_instalment","interest":"declining","interest_accrual":"per_period","day_count":"30/360","disbursed_on":"2026-01-31","rounding":{"mode":"half_even","to":"0.01"},"grace":{"interest":2},"disbursements":[{"on":"2026-01-31","amount":"300000"}]}"#,
     ])
 }
 
-pub(crate) fn settings() -> Vec<Vec<u8>> {
-    texts(&[
+pub(crate) fn toml_settings_seeds() -> Vec<Vec<u8>> {
+    seeds_from_texts(&[
         include_str!("../../../../ops/examples/products/microloan.toml"),
         "cluster = \"f0e1\"\nnode = 1\ndata = \"node-1\"\npeer_address = \"127.0.0.1:7101\"\n\
          client_address = \"127.0.0.1:7001\"\n[security]\nplaintext = true\n[limits]\ncache_mb = 64\n",
     ])
 }
 
-fn transfers(first: u128, count: usize) -> Vec<Transfer> {
+fn sample_transfers(first: u128, count: usize) -> Vec<Transfer> {
     let transfer = |id: u128| Transfer {
         id: TransferId::new(id),
         debit_account_id: AccountId::new(1),
@@ -67,10 +67,10 @@ fn transfers(first: u128, count: usize) -> Vec<Transfer> {
     (first..).take(count).map(transfer).collect()
 }
 
-pub(crate) fn command() -> Vec<Vec<u8>> {
-    let batch = transfers(1, 3);
+pub(crate) fn log_command_seeds() -> Vec<Vec<u8>> {
+    let batch = sample_transfers(1, 3);
     let (kind, body) = Command::CreateTransfers(&batch).encode();
-    let events = exec().into_iter().filter_map(|line| {
+    let events = exec_line_seeds().into_iter().filter_map(|line| {
         let json = fen_json::parse(std::str::from_utf8(&line).ok()?).ok()?;
         let fen_json::command::ExecCommand::Loans(_, events) =
             fen_json::command::parse_command(&json).ok()?
@@ -85,26 +85,26 @@ pub(crate) fn command() -> Vec<Vec<u8>> {
 
 pub(crate) fn entry_batch() -> Vec<Vec<u8>> {
     let mut packer = EntryBatchPacker::default();
-    for seed in command() {
-        packer.add(&PackedCommand { kind: 1, body: seed.into() });
+    for seed in log_command_seeds() {
+        packer.add_command(&PackedCommand { kind: 1, body: seed.into() });
     }
     vec![packer.finish().to_vec()]
 }
 
-pub(crate) fn frame() -> Vec<Vec<u8>> {
-    vec![fen_net::framed(&entry_batch().concat().into())]
+pub(crate) fn frame_seeds() -> Vec<Vec<u8>> {
+    vec![fen_net::encode_forward_frame(&entry_batch().concat().into())]
 }
 
-pub(crate) fn call() -> Vec<Vec<u8>> {
-    let batch = transfers(1, 2);
+pub(crate) fn grpc_message_seeds() -> Vec<Vec<u8>> {
+    let batch = sample_transfers(1, 2);
     let message = fen_api::records::transfer_message(&batch[0]).encode_to_vec();
     let account = fen_api::records::account_message(&Account::default()).encode_to_vec();
     vec![message, account, fen_api::records::pack_transfers(&batch).to_vec()]
 }
 
-pub(crate) fn file() -> Vec<Vec<u8>> {
+pub(crate) fn payment_file_seeds() -> Vec<Vec<u8>> {
     let payments = include_str!("../../../../ledger/banking/payments/tests/golden/payments.xml");
-    texts(&[
+    seeds_from_texts(&[
         payments,
         include_str!("../seeds/collection.pain.008.xml"),
         "id,act,debit_account,credit_account,amount,currency,on\na,transfer,1,2,10.50,CNY,2026-03-02\n",
@@ -112,10 +112,10 @@ pub(crate) fn file() -> Vec<Vec<u8>> {
     ])
 }
 
-pub(crate) fn rules() -> Vec<Vec<u8>> {
+pub(crate) fn payment_file_rules_seeds() -> Vec<Vec<u8>> {
     let example = include_str!("../../../../ops/examples/batch.toml");
     assert!(PaymentFileRules::parse(example).is_ok(), "{SEED_EXPECTATION}");
-    texts(&[example])
+    seeds_from_texts(&[example])
 }
 
 pub(crate) fn log_options() -> WalOptions {
@@ -124,7 +124,7 @@ pub(crate) fn log_options() -> WalOptions {
 
 /// Reads the contents of a file.
 fn read_file(disk: &MemoryDisk, name: &str) -> Vec<u8> {
-    let file = disk.open(&Path::new(DIR).join(name)).expect(SEED_EXPECTATION);
+    let file = disk.open(&Path::new(DATA_DIRECTORY).join(name)).expect(SEED_EXPECTATION);
     let mut bytes = vec![0; usize::try_from(file.size().expect(SEED_EXPECTATION)).expect(SEED_EXPECTATION)];
     file.read_at(&mut bytes, 0).expect(SEED_EXPECTATION);
     bytes
@@ -142,23 +142,23 @@ pub(crate) fn peer_request() -> Vec<Vec<u8>> {
     requests.iter().map(|peer_request| peer_request.encode().to_vec()).collect()
 }
 
-pub(crate) fn log() -> Vec<Vec<u8>> {
+pub(crate) fn wal_seeds() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
-    let dir = Path::new(DIR);
+    let dir = Path::new(DATA_DIRECTORY);
     let opened = Wal::open(disk.clone(), dir, &log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(()));
     let (mut log, _recovery) = opened.expect(SEED_EXPECTATION);
-    for (index, body) in (1..).zip(command()) {
+    for (index, body) in (1..).zip(log_command_seeds()) {
         let (group, index) = (GroupId::new(1), LogIndex::new(index));
-        log.append(&Entry { group, index, term: 1, kind: 1, timestamp: Timestamp::new(1), body: &body })
+        log.append(&WalEntry { group, index, term: 1, kind: 1, timestamp: Timestamp::new(1), body: &body })
             .expect(SEED_EXPECTATION);
         log.commit().expect(SEED_EXPECTATION);
     }
     vec![read_file(&disk, LOG_FILE)]
 }
 
-pub(crate) fn checkpoint() -> Vec<Vec<u8>> {
+pub(crate) fn checkpoint_seeds() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
-    let mut store = PageStore::open(disk.clone(), Path::new(DIR)).expect(SEED_EXPECTATION);
+    let mut store = PageStore::open(disk.clone(), Path::new(DATA_DIRECTORY)).expect(SEED_EXPECTATION);
     let page = vec![7; PAGE_BYTES];
     let pages = (0..3).map(|number| (PageId { table: 1, page: number }, &page[..]));
     store.write_checkpoint(pages, b"a header").expect(SEED_EXPECTATION);
@@ -166,7 +166,7 @@ pub(crate) fn checkpoint() -> Vec<Vec<u8>> {
 }
 
 /// Encodes the first chunk of a small bank's journal.
-pub(crate) fn segment() -> Vec<Vec<u8>> {
+pub(crate) fn segment_seeds() -> Vec<Vec<u8>> {
     let mut book = Book::new();
     let mut clock = 0;
     let mut apply = |command: &Command<'_>| {
@@ -181,23 +181,29 @@ pub(crate) fn segment() -> Vec<Vec<u8>> {
     };
     apply(&Command::CreateAccounts(&(1..9).map(account).collect::<Vec<_>>()));
     for batch in 0..9 {
-        apply(&Command::CreateTransfers(&transfers(1 + batch * 10_000, EVENTS_MAX)));
+        apply(&Command::CreateTransfers(&sample_transfers(1 + batch * 10_000, EVENTS_MAX)));
     }
     let chunk = book.tail().full_chunks().next().expect("nine full batches fill more than one chunk");
     let ids = chunk.touches.iter().map(|touch| book.accounts().get(touch.slot).id);
     vec![segment::encode(chunk, &ids.collect::<Vec<_>>())]
 }
 
-pub(crate) fn key() -> SigningKey {
+pub(crate) fn sample_signing_key() -> SigningKey {
     SigningKey::from_seed("fen.example/books", [7; 32]).expect(SEED_EXPECTATION)
 }
 
-pub(crate) fn proof() -> Vec<Vec<u8>> {
-    let key = key();
+pub(crate) fn proof_seeds() -> Vec<Vec<u8>> {
+    let key = sample_signing_key();
     let note = key.sign("fen.example/books\n1\nAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n");
     let record = [0; fen_proof::RECORD_BYTES];
     let proof = fen_proof::Inclusion { record, index: 0, path: Vec::new(), note: note.clone() };
     let excerpt =
         fen_proof::Excerpt { first: 0, records: vec![record], path: Vec::new(), note: note.clone() };
-    texts(&[&proof.to_text(), &excerpt.to_text(), &note, &key.public().to_string(), &key.to_secret_text()])
+    seeds_from_texts(&[
+        &proof.to_text(),
+        &excerpt.to_text(),
+        &note,
+        &key.public().to_string(),
+        &key.to_secret_text(),
+    ])
 }

@@ -1,6 +1,6 @@
 //! Runs a batch of seeds, each in its own process, and summarises the results.
 
-use crate::marks::MARKS;
+use crate::marks::EXPECTED_COVERAGE_MARKS;
 use crate::plan::RunPlan;
 use crate::run::RunOutcome;
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ struct SeedTotals {
 
 impl SeedTotals {
     /// Adds an outcome to the totals and returns its failure, if any.
-    fn add(&mut self, outcome: RunOutcome) -> Option<String> {
+    fn add_outcome(&mut self, outcome: RunOutcome) -> Option<String> {
         self.seeds += 1;
         self.virtual_ms += outcome.virtual_ms;
         self.acknowledged += outcome.acknowledged;
@@ -79,7 +79,7 @@ pub enum SeedKind {
 }
 
 impl SeedKind {
-    fn includes(self, seed: u64) -> bool {
+    fn includes_seed(self, seed: u64) -> bool {
         self != Self::OldDisks || RunPlan::generate(seed).restores_disk_image()
     }
 }
@@ -90,7 +90,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
     let seed_from_clock =
         || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
     let start_seed = from.unwrap_or_else(seed_from_clock);
-    let first = (start_seed..=u64::MAX).find(|seed| kind.includes(*seed)).unwrap_or(start_seed);
+    let first = (start_seed..=u64::MAX).find(|seed| kind.includes_seed(*seed)).unwrap_or(start_seed);
     println!("running the regression seeds, then seeds from {first}");
     let started = Instant::now();
     let count = if let SeedBudget::Seeds(seeds) = budget { seeds } else { u64::MAX };
@@ -103,7 +103,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
         SeedKind::Sites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
         SeedKind::Recovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
     };
-    let new_seeds = (first..).filter(|seed| kind.includes(*seed)).zip(0..count).map(|(seed, _)| seed);
+    let new_seeds = (first..).filter(|seed| kind.includes_seed(*seed)).zip(0..count).map(|(seed, _)| seed);
     let (mut totals, mut first_hash) = (SeedTotals::default(), None);
     let all = regression_seeds.chain(new_seeds.take_while(is_in_time)).chain([first]);
     run_each(all, jobs, arguments, |seed, outcome| {
@@ -114,7 +114,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
             Ok(_unchanged) if seed == first && first_hash.is_some() => None,
             Ok(outcome) => {
                 first_hash = first_hash.or(Some(outcome.hash).filter(|_| seed == first));
-                totals.add(outcome)
+                totals.add_outcome(outcome)
             }
             Err(message) => Some(message),
         };
@@ -233,7 +233,7 @@ fn print_summary(totals: &SeedTotals, wall_time: Duration) {
     totals.faults.iter().for_each(|(kind, count)| println!("{count:>9}  {kind}"));
     println!("coverage marks:");
     totals.marks.iter().for_each(|(name, count)| println!("{count:>9}  {name}"));
-    for name in MARKS.iter().filter(|name| !totals.marks.contains_key(**name)) {
+    for name in EXPECTED_COVERAGE_MARKS.iter().filter(|name| !totals.marks.contains_key(**name)) {
         println!("    never  {name}");
     }
     println!("failed: {}", totals.failed.len());

@@ -12,7 +12,7 @@ use crate::clients::payroll::CompletedFile;
 use crate::clients::trader::TradeHistory;
 use crate::rng::Rng;
 use crate::sim_cluster::ClientEndpoint;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_access::Principal;
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
@@ -29,9 +29,9 @@ use std::time::Duration;
 use tonic::{Code as GrpcCode, Request, Status};
 
 /// The currency of all payments.
-pub const CNY: LedgerCode = LedgerCode::new(156);
+pub const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 /// The bank's own account, which is split across all shards.
-pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
+pub const BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
 /// The flags that post or void a pending transfer.
 pub const POST_OR_VOID: TransferFlags =
@@ -65,7 +65,7 @@ pub struct BalanceReading {
 
 /// Everything that the clients have observed.
 #[derive(Default, Debug)]
-pub struct History {
+pub struct ClientHistory {
     /// All transfers, in request order.
     pub transfers: Vec<SubmittedTransfer>,
     /// All balance reads.
@@ -88,11 +88,11 @@ pub struct ClientContext {
     /// The gateway of each node. The simulated cluster keeps this up to date.
     pub endpoints: Arc<Mutex<Vec<Option<ClientEndpoint>>>>,
     /// The clients' recorded history.
-    pub history: Arc<Mutex<History>>,
+    pub history: Arc<Mutex<ClientHistory>>,
     /// Customer accounts, grouped by shard.
     pub accounts_by_shard: Arc<Vec<Vec<AccountId>>>,
     /// The trace of the run.
-    pub trace: Trace,
+    pub trace: RunTrace,
 }
 
 /// Timeout for a read that is sent to all nodes at once.
@@ -105,13 +105,15 @@ fn ids_message(ids: &[AccountId]) -> wire::Ids {
 impl ClientContext {
     /// Adds a slot for a new node.
     pub fn add_endpoint(&self) {
-        lock(&self.endpoints).push(None);
+        lock_ignoring_poison(&self.endpoints).push(None);
     }
 
     /// Returns the gateway of a random node, if that node is running.
     pub fn random_endpoint(&self, rng: &mut Rng) -> Option<ClientEndpoint> {
-        let endpoints = lock(&self.endpoints);
-        endpoints[rng.index(endpoints.len())].clone().filter(|endpoint| !endpoint.disk_session.has_ended())
+        let endpoints = lock_ignoring_poison(&self.endpoints);
+        endpoints[rng.random_index(endpoints.len())]
+            .clone()
+            .filter(|endpoint| !endpoint.disk_session.has_ended())
     }
 
     /// Records balance reads. `caller` is the calling principal if grants are enforced; accounts outside its
@@ -124,13 +126,13 @@ impl ClientContext {
         caller: Option<&Principal>,
     ) {
         let responded_ms = self.trace.elapsed_ms();
-        let mut history = lock(&self.history);
+        let mut history = lock_ignoring_poison(&self.history);
         for (id, found) in ids.iter().zip(reply.found) {
             let Some(account) = found.account else {
                 if caller.is_some() {
                     continue;
                 }
-                self.trace.fail(&format!("account {id:?} was created but is not found"));
+                self.trace.record_failure(&format!("account {id:?} was created but is not found"));
                 continue;
             };
             let posted = (records::wide(account.debits_posted), records::wide(account.credits_posted));
@@ -139,7 +141,7 @@ impl ClientContext {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -190,11 +192,11 @@ impl SimClient {
     /// Performs the given number of operations sequentially.
     pub async fn run(mut self, operations: u64) {
         for _operation in 0..operations {
-            tokio::time::sleep(self.rng.delay(0, 400)).await;
+            tokio::time::sleep(self.rng.random_duration(0, 400)).await;
             if self.rng.chance(250_000) {
                 self.read().await;
             } else {
-                self.pay().await;
+                self.submit_random_transfers().await;
             }
         }
     }
@@ -205,9 +207,9 @@ impl SimClient {
     }
 
     fn random_transfer(&mut self) -> Transfer {
-        let payer_shard = self.rng.index(self.context.accounts_by_shard.len());
+        let payer_shard = self.rng.random_index(self.context.accounts_by_shard.len());
         let payer = self.random_account_on(payer_shard);
-        let random_shard = self.rng.index(self.context.accounts_by_shard.len());
+        let random_shard = self.rng.random_index(self.context.accounts_by_shard.len());
         let index = if self.rng.chance(450_000) { random_shard } else { payer_shard };
         let payee = self.random_account_on(index);
         // Sometimes use a nonexistent payee, so that the payee's shard rejects what the payer's shard has
@@ -217,7 +219,7 @@ impl SimClient {
         let id = self.next_id();
         let base = Transfer {
             id,
-            ledger: CNY,
+            ledger: CNY_LEDGER,
             code: Code::new(1),
             amount: Amount::new(u128::from(amount)),
             debit_account_id: payer,
@@ -225,8 +227,8 @@ impl SimClient {
             ..Transfer::default()
         };
         match self.rng.below(10) {
-            0..=2 => Transfer { debit_account_id: BANK, credit_account_id: payer, ..base },
-            3 => Transfer { debit_account_id: payer, credit_account_id: BANK, ..base },
+            0..=2 => Transfer { debit_account_id: BANK_ACCOUNT, credit_account_id: payer, ..base },
+            3 => Transfer { debit_account_id: payer, credit_account_id: BANK_ACCOUNT, ..base },
             4 | 5 => {
                 let timeout = TimeoutSeconds::new(u32::try_from(self.rng.between(1, 8)).unwrap_or(1));
                 let pending = Transfer { flags: TransferFlags::PENDING, timeout, ..base };
@@ -234,7 +236,7 @@ impl SimClient {
                 pending
             }
             6 if !self.pending_transfers.is_empty() => {
-                let index = self.rng.index(self.pending_transfers.len());
+                let index = self.rng.random_index(self.pending_transfers.len());
                 let pending = self.pending_transfers.swap_remove(index);
                 let flags = if self.rng.chance(600_000) {
                     TransferFlags::POST_PENDING_TRANSFER
@@ -262,7 +264,7 @@ impl SimClient {
 
     fn random_account_on(&mut self, shard: usize) -> AccountId {
         let account_count = self.context.accounts_by_shard[shard].len();
-        self.context.accounts_by_shard[shard][self.rng.index(account_count)]
+        self.context.accounts_by_shard[shard][self.rng.random_index(account_count)]
     }
 
     /// Generates a batch of independent events with an occasional linked chain of two or three.
@@ -287,11 +289,11 @@ impl SimClient {
         (batch, chains)
     }
 
-    async fn pay(&mut self) {
+    async fn submit_random_transfers(&mut self) {
         let (batch, chains) = self.random_batch();
         let first = {
             let requested_ms = self.context.trace.elapsed_ms();
-            let mut history = lock(&self.context.history);
+            let mut history = lock_ignoring_poison(&self.context.history);
             let first = history.transfers.len();
             history.transfers.extend(batch.iter().zip(&chains).map(|(transfer, chain)| SubmittedTransfer {
                 transfer: *transfer,
@@ -311,10 +313,10 @@ impl SimClient {
             .await;
         let Some(results) = records::unpack_results(&reply.results).filter(|all| all.len() == batch.len())
         else {
-            return self.context.trace.fail("the reply has the wrong number of results");
+            return self.context.trace.record_failure("the reply has the wrong number of results");
         };
         let responded_ms = self.context.trace.elapsed_ms();
-        let mut history = lock(&self.context.history);
+        let mut history = lock_ignoring_poison(&self.context.history);
         for (submitted, result) in history.transfers[first..].iter_mut().zip(results) {
             submitted.response = Some((responded_ms, result));
         }
@@ -340,7 +342,7 @@ impl SimClient {
     /// while the other nodes make progress.
     async fn read_from_all_nodes(&mut self, ids: Vec<AccountId>) {
         let endpoints: Vec<ClientEndpoint> =
-            lock(&self.context.endpoints).iter().flatten().cloned().collect();
+            lock_ignoring_poison(&self.context.endpoints).iter().flatten().cloned().collect();
         let tasks: Vec<_> = endpoints
             .into_iter()
             .map(|endpoint| {
@@ -349,7 +351,7 @@ impl SimClient {
                     let disk_session = endpoint.disk_session.clone();
                     let response = tokio::select! {
                         biased;
-                        () = disk_session.ended() => return,
+                        () = disk_session.wait_until_ended() => return,
                         response = tokio::time::timeout(BROADCAST_READ_TIMEOUT, endpoint.gateway.look_up(ids_message(&ids))) => response,
                     };
                     if let Ok(Ok(reply)) = response {
@@ -366,18 +368,19 @@ impl SimClient {
 
     /// Picks accounts to read, mostly recent payees, for which a stale read is detectably wrong.
     fn accounts_to_read(&mut self) -> Vec<AccountId> {
-        let shard = self.rng.index(self.context.accounts_by_shard.len());
+        let shard = self.rng.random_index(self.context.accounts_by_shard.len());
         let shard = self.context.accounts_by_shard[shard].clone();
         let mut ids: Vec<AccountId> =
-            (0..self.rng.between(1, 3)).map(|_| shard[self.rng.index(shard.len())]).collect();
-        let history = lock(&self.context.history);
+            (0..self.rng.between(1, 3)).map(|_| shard[self.rng.random_index(shard.len())]).collect();
+        let history = lock_ignoring_poison(&self.context.history);
         let posted = history.transfers.iter().rev().take(20).filter(|submitted| {
-            let status = submitted.response.and_then(|(_, result)| status_of(result));
+            let status = submitted.response.and_then(|(_, result)| decode_transfer_status(result));
             status == Some(CreateTransferStatus::Created)
                 && !submitted.transfer.flags.contains(TransferFlags::PENDING)
         });
-        let payees =
-            posted.map(|submitted| submitted.transfer.credit_account_id).filter(|payee| *payee != BANK);
+        let payees = posted
+            .map(|submitted| submitted.transfer.credit_account_id)
+            .filter(|payee| *payee != BANK_ACCOUNT);
         ids.extend(payees.take(3));
         ids
     }
@@ -391,7 +394,9 @@ impl SimClient {
         match self.try_call_with_retry(call).await {
             Ok(response) => response,
             Err(reason) => {
-                self.context.trace.fail(&format!("request of client {} was rejected: {reason}", self.number));
+                self.context
+                    .trace
+                    .record_failure(&format!("request of client {} was rejected: {reason}", self.number));
                 // The run has failed, so this client has nothing more to contribute.
                 std::future::pending().await
             }
@@ -406,10 +411,10 @@ impl SimClient {
         let mut attempts = 0_u64;
         loop {
             attempts += 1;
-            match self.attempt(&call).await {
+            match self.try_call_random_node(&call).await {
                 Ok(response) => {
                     if attempts > 1 {
-                        self.context.trace.cover("client retried");
+                        self.context.trace.record_coverage("client retried");
                     }
                     return Ok(response);
                 }
@@ -418,40 +423,40 @@ impl SimClient {
                         let line = format!("client {} has made {attempts} attempts: {cause}", self.number);
                         self.context.trace.log(&line);
                     }
-                    tokio::time::sleep(self.rng.delay(5, 100)).await;
+                    tokio::time::sleep(self.rng.random_duration(5, 100)).await;
                 }
                 Err(CallError::Rejected(reason)) => return Err(reason),
             }
         }
     }
 
-    async fn attempt<T, F: Future<Output = Result<T, Status>>>(
+    async fn try_call_random_node<T, F: Future<Output = Result<T, Status>>>(
         &mut self,
         call: &impl Fn(ClientEndpoint) -> F,
     ) -> Result<T, CallError> {
-        let node = self.rng.index(lock(&self.context.endpoints).len());
-        tokio::time::sleep(self.rng.delay(0, 3)).await;
-        let endpoint = lock(&self.context.endpoints)[node].clone();
+        let node = self.rng.random_index(lock_ignoring_poison(&self.context.endpoints).len());
+        tokio::time::sleep(self.rng.random_duration(0, 3)).await;
+        let endpoint = lock_ignoring_poison(&self.context.endpoints)[node].clone();
         let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.disk_session.has_ended()) else {
             return Err(CallError::Retryable("the node is not running".to_owned()));
         };
-        let timeout = self.rng.delay(300, 4_000);
+        let timeout = self.rng.random_duration(300, 4_000);
         let (disk_session, gateway) = (endpoint.disk_session.clone(), endpoint.gateway.clone());
         let request = call(endpoint);
         let request = async {
             match &self.principal {
-                Some(principal) => gateway.on_behalf_of(principal, request).await,
+                Some(principal) => gateway.run_as_principal(principal, request).await,
                 None => request.await,
             }
         };
         let response = tokio::select! {
             biased;
-            () = disk_session.ended() => return Err(CallError::Retryable("the node stopped".to_owned())),
+            () = disk_session.wait_until_ended() => return Err(CallError::Retryable("the node stopped".to_owned())),
             response = tokio::time::timeout(timeout, request) => response,
         };
         // Drop one response in fifty.
         if self.rng.chance(20_000) {
-            self.context.trace.cover("response to a client lost");
+            self.context.trace.record_coverage("response to a client lost");
             return Err(CallError::Retryable("the response was lost".to_owned()));
         }
         match response {
@@ -471,11 +476,16 @@ impl SimClient {
     pub async fn open_accounts(&mut self) {
         let customers = self.context.accounts_by_shard.iter().flatten().copied().collect::<Vec<_>>();
         let flags = |id: AccountId| {
-            if id == BANK { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS }
+            if id == BANK_ACCOUNT { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS }
         };
-        let account =
-            |id| Account { id, ledger: CNY, code: Code::new(1), flags: flags(id), ..Account::default() };
-        let accounts: Vec<Account> = std::iter::once(BANK).chain(customers).map(account).collect();
+        let account = |id| Account {
+            id,
+            ledger: CNY_LEDGER,
+            code: Code::new(1),
+            flags: flags(id),
+            ..Account::default()
+        };
+        let accounts: Vec<Account> = std::iter::once(BANK_ACCOUNT).chain(customers).map(account).collect();
         self.open(&accounts).await;
     }
 
@@ -491,7 +501,9 @@ impl SimClient {
         let success_statuses = [CreateAccountStatus::Created.number(), CreateAccountStatus::Exists.number()];
         for result in records::unpack_results(&reply.results).unwrap_or_default() {
             if !success_statuses.contains(&result.status) {
-                self.context.trace.fail(&format!("account creation failed with status {}", result.status));
+                self.context
+                    .trace
+                    .record_failure(&format!("account creation failed with status {}", result.status));
             }
         }
     }
@@ -542,6 +554,6 @@ impl GatewayCalls for fen_cluster::gateway::Gateway {
 }
 
 /// Decodes the status of a transfer result.
-pub fn status_of(result: PackedResult) -> Option<CreateTransferStatus> {
+pub fn decode_transfer_status(result: PackedResult) -> Option<CreateTransferStatus> {
     CreateTransferStatus::from_number(result.status)
 }

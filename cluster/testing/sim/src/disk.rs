@@ -6,7 +6,7 @@
 //! fails without effect: tasks of the ended run may keep running briefly and must not change what the next
 //! run reads.
 
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_store::disk::{Disk, File, MemoryDisk};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,12 +17,12 @@ use tokio::sync::Notify;
 /// A node's disk session, from start to crash or stop.
 #[derive(Clone)]
 pub struct DiskSession {
-    inner: Arc<Inner>,
+    inner: Arc<DiskSessionState>,
 }
 
-struct Inner {
+struct DiskSessionState {
     disk: MemoryDisk,
-    trace: Trace,
+    trace: RunTrace,
     has_ended: AtomicBool,
     /// Number of calls until power is lost. Negative if no power loss is scheduled.
     calls_until_power_loss: AtomicI64,
@@ -52,8 +52,8 @@ fn stopped_error() -> io::Error {
 
 impl DiskSession {
     /// Starts a session. `on_end` is called once, within the call that ends the session.
-    pub fn begin(disk: MemoryDisk, trace: Trace, on_end: impl Fn() + Send + Sync + 'static) -> Self {
-        let inner = Inner {
+    pub fn begin(disk: MemoryDisk, trace: RunTrace, on_end: impl Fn() + Send + Sync + 'static) -> Self {
+        let inner = DiskSessionState {
             disk,
             trace,
             has_ended: AtomicBool::new(false),
@@ -80,7 +80,7 @@ impl DiskSession {
     }
 
     /// Waits for the session to end.
-    pub async fn ended(&self) {
+    pub async fn wait_until_ended(&self) {
         let ended = self.inner.ended.notified();
         if !self.has_ended() {
             ended.await;
@@ -99,7 +99,7 @@ impl DiskSession {
     }
 
     /// Performs a call. Fails if the session has ended or ends during the call.
-    fn call<T>(&self, operation: impl FnOnce(&MemoryDisk) -> io::Result<T>) -> io::Result<T> {
+    fn run_disk_operation<T>(&self, operation: impl FnOnce(&MemoryDisk) -> io::Result<T>) -> io::Result<T> {
         let inner = &*self.inner;
         if self.has_ended() {
             return Err(stopped_error());
@@ -109,14 +109,14 @@ impl DiskSession {
         {
             // The device receives the call. The RNG decides how much of it survives the crash.
             drop(operation(&inner.disk));
-            inner.trace.cover("power failed during a disk call");
+            inner.trace.record_coverage("power failed during a disk call");
             self.end();
             return Err(stopped_error());
         }
         operation(&inner.disk)
     }
 
-    fn file(&self, path: &Path, file: Arc<dyn File>) -> Arc<dyn File> {
+    fn wrap_file(&self, path: &Path, file: Arc<dyn File>) -> Arc<dyn File> {
         Arc::new(SessionFile { session: self.clone(), path: path.to_owned(), file })
     }
 
@@ -128,7 +128,7 @@ impl DiskSession {
         }
         (inner.writes_until_fault.fetch_sub(1, Ordering::SeqCst) == 0).then(|| {
             let kind = *inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner);
-            inner.trace.cover(match kind {
+            inner.trace.record_coverage(match kind {
                 BadWrite::Lost => "ledger write lost",
                 BadWrite::Misdirected => "ledger write misdirected",
                 BadWrite::BitFlip => "ledger write corrupted",
@@ -140,28 +140,28 @@ impl DiskSession {
 
 impl Disk for DiskSession {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        self.call(|disk| disk.open(path)).map(|file| self.file(path, file))
+        self.run_disk_operation(|disk| disk.open(path)).map(|file| self.wrap_file(path, file))
     }
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        self.call(|disk| disk.create(path)).map(|file| self.file(path, file))
+        self.run_disk_operation(|disk| disk.create(path)).map(|file| self.wrap_file(path, file))
     }
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        self.call(|disk| disk.create_dir(path))
+        self.run_disk_operation(|disk| disk.create_dir(path))
     }
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        self.call(|disk| disk.list(directory))
+        self.run_disk_operation(|disk| disk.list(directory))
     }
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         if to.ends_with("CURRENT") {
-            self.inner.trace.cover("snapshot from a peer installed");
+            self.inner.trace.record_coverage("snapshot from a peer installed");
         }
-        self.call(|disk| disk.rename(from, to))
+        self.run_disk_operation(|disk| disk.rename(from, to))
     }
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.call(|disk| disk.remove(path))
+        self.run_disk_operation(|disk| disk.remove(path))
     }
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        self.call(|disk| disk.sync_dir(directory))
+        self.run_disk_operation(|disk| disk.sync_dir(directory))
     }
 }
 
@@ -175,11 +175,11 @@ const BLOCK_BYTES: u64 = 4_096;
 
 impl File for SessionFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        self.session.call(|_| self.file.read_at(buffer, offset))
+        self.session.run_disk_operation(|_| self.file.read_at(buffer, offset))
     }
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
-        self.session.inner.trace.mix(offset << 32 | u64::from(crc32c::crc32c(buffer)));
-        self.session.call(|_| match self.session.next_bad_write(&self.path) {
+        self.session.inner.trace.mix_into_hash(offset << 32 | u64::from(crc32c::crc32c(buffer)));
+        self.session.run_disk_operation(|_| match self.session.next_bad_write(&self.path) {
             None => self.file.write_at(buffer, offset),
             // The file still grows to its full length.
             Some(BadWrite::Lost) => self.file.allocate(offset + buffer.len() as u64),
@@ -194,12 +194,12 @@ impl File for SessionFile {
         })
     }
     fn sync(&self) -> io::Result<()> {
-        self.session.call(|_| self.file.sync())
+        self.session.run_disk_operation(|_| self.file.sync())
     }
     fn size(&self) -> io::Result<u64> {
-        self.session.call(|_| self.file.size())
+        self.session.run_disk_operation(|_| self.file.size())
     }
     fn allocate(&self, size: u64) -> io::Result<()> {
-        self.session.call(|_| self.file.allocate(size))
+        self.session.run_disk_operation(|_| self.file.allocate(size))
     }
 }

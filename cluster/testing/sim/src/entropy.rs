@@ -31,7 +31,7 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, _flags: c_uin
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), length) };
     for chunk in bytes.chunks_mut(8) {
         let state = STATE.fetch_add(crate::rng::SPLITMIX_INCREMENT, Ordering::SeqCst);
-        chunk.copy_from_slice(&crate::rng::mix(state).to_le_bytes()[..chunk.len()]);
+        chunk.copy_from_slice(&crate::rng::splitmix64(state).to_le_bytes()[..chunk.len()]);
     }
     isize::try_from(length).unwrap_or(isize::MAX)
 }

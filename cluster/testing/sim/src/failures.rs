@@ -5,8 +5,8 @@
 //! The failure is injected into the book ([`fen_book::planted`]), so the printed panics are expected.
 
 use crate::oracle;
-use crate::sim_cluster::{SimCluster, address};
-use crate::trace::Trace;
+use crate::sim_cluster::{SimCluster, node_peer_address};
+use crate::trace::RunTrace;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{ERROR_CODE_KEY, ErrorCode, records, wire};
@@ -28,16 +28,16 @@ use tonic::{Code as RpcCode, Request, Response, Status};
 /// Maximum time that other clients may have to wait.
 const CLIENT_WAIT_MAX: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
-const CNY: LedgerCode = LedgerCode::new(156);
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 /// The ids that trigger failures: a payment, and a loan during end-of-day processing.
 const FAILING_PAYMENT_ID: u128 = 0xfa11_0010;
 const FAILING_LOAN_ID: u128 = 0xfa11_0011;
 /// The base id of the cross-shard payments, some of which fail on the payee's shard, and the number of
 /// payees.
 const CROSS_SHARD_BASE_ID: u128 = 0xfa11_1000;
-const PAYEES: u128 = 4;
+const PAYEE_COUNT: u128 = 4;
 /// Number of payments made concurrently with the failing one. The same number is made after it.
-const PAYMENTS: u128 = 20;
+const CONCURRENT_PAYMENT_COUNT: u128 = 20;
 
 struct TestCluster {
     simulated: SimCluster,
@@ -62,7 +62,7 @@ impl TestCluster {
     {
         let started = Instant::now();
         for attempt in 0.. {
-            let response = match self.simulated.endpoint(attempt % self.simulated.hosts.len()) {
+            let response = match self.simulated.client_endpoint(attempt % self.simulated.hosts.len()) {
                 Some(endpoint) => call(endpoint.gateway).await,
                 None => Err(Status::unavailable("the node is not running")),
             };
@@ -93,16 +93,16 @@ impl TestCluster {
         Ok(results.into_iter().map(|result| result.status).collect())
     }
 
-    async fn pay(&self, id: u128) -> Result<(), String> {
-        match self.transfer(id, 2).await? {
+    async fn pay_expecting_success(&self, id: u128) -> Result<(), String> {
+        match self.submit_payment(id, 2).await? {
             status if is_paid(status) => Ok(()),
             other => Err(format!("payment {id} has status {other}")),
         }
     }
 
     /// Pays from the first account to `payee` and returns the status.
-    async fn transfer(&self, id: u128, payee: u128) -> Result<u16, String> {
-        let transfer = payment(id, payee);
+    async fn submit_payment(&self, id: u128, payee: u128) -> Result<u16, String> {
+        let transfer = sample_payment(id, payee);
         match self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(&[transfer])).await?[..]
         {
             [status] => Ok(status),
@@ -156,24 +156,29 @@ fn is_paid(status: u16) -> bool {
     status == 0 || status == CreateTransferStatus::Exists.number()
 }
 
-fn account(number: u128) -> Account {
-    Account { id: AccountId::new(number << 64 | 1), ledger: CNY, code: Code::new(1), ..Account::default() }
+fn sample_account(number: u128) -> Account {
+    Account {
+        id: AccountId::new(number << 64 | 1),
+        ledger: CNY_LEDGER,
+        code: Code::new(1),
+        ..Account::default()
+    }
 }
 
 /// Builds a payment from the first account to `payee`.
-fn payment(id: u128, payee: u128) -> Transfer {
+fn sample_payment(id: u128, payee: u128) -> Transfer {
     Transfer {
         id: TransferId::new(id),
-        debit_account_id: account(1).id,
-        credit_account_id: account(payee).id,
+        debit_account_id: sample_account(1).id,
+        credit_account_id: sample_account(payee).id,
         amount: Amount::new(1),
-        ledger: CNY,
+        ledger: CNY_LEDGER,
         code: Code::new(1),
         ..Transfer::default()
     }
 }
 
-fn date(text: &str) -> BusinessDate {
+fn parse_business_date(text: &str) -> BusinessDate {
     BusinessDate::new(Day::parse(text).map_or(0, Day::number))
 }
 
@@ -182,13 +187,13 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
     inject_assertion_failure(FAILING_PAYMENT_ID);
     let started = Instant::now();
     let others = async {
-        for id in 1..=PAYMENTS {
-            cluster.pay(id).await?;
+        for id in 1..=CONCURRENT_PAYMENT_COUNT {
+            cluster.pay_expecting_success(id).await?;
         }
         Ok::<(), String>(())
     };
     let failing = cluster.try_call_with_retry(|gateway| {
-        let records = records::pack_transfers(&[payment(FAILING_PAYMENT_ID, 2)]);
+        let records = records::pack_transfers(&[sample_payment(FAILING_PAYMENT_ID, 2)]);
         let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
         async move { Ledger::submit(&gateway, Request::new(message)).await }
     });
@@ -224,15 +229,15 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
         period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
         ..SpecifiedTerms::default()
     };
-    let product = Product { id: 7, ledger: CNY, terms, ..Product::default() };
+    let product = Product { id: 7, ledger: CNY_LEDGER, terms, ..Product::default() };
     cluster.submit_loans(&LoanCommand::PutProduct(Box::new(product))).await?;
     let disbursement = |(id, loan_id)| {
-        let (account_id, amount) = (account(2).id, Amount::new(10_000));
+        let (account_id, amount) = (sample_account(2).id, Amount::new(10_000));
         let opening = Opening { product_id: 7, account_id, amount, ..Opening::default() };
         LoanOrder {
             id,
             loan_id,
-            effective_on: date("2026-03-02"),
+            effective_on: parse_business_date("2026-03-02"),
             act: LoanAction::Disburse(Box::new(opening)),
         }
     };
@@ -244,7 +249,7 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
         .await?;
     inject_assertion_failure(FAILING_LOAN_ID);
     let started = Instant::now();
-    let through = date("2026-04-05");
+    let through = parse_business_date("2026-04-05");
     loop {
         let closed = cluster.submit_loans(&LoanCommand::DayEnd { through, loans_max: 0 }).await?;
         if closed.day_end.is_some_and(|closed| closed.is_done) {
@@ -269,20 +274,20 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
 /// other payments continue.
 async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
     let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
-    let mut simulated = SimCluster::build(seed, 3, 2, limits, Trace::start(false));
+    let mut simulated = SimCluster::build(seed, 3, 2, limits, RunTrace::start(false));
     simulated.bootstrap().await;
     let cluster = TestCluster { simulated };
-    let accounts: Vec<Account> = (1..=PAYEES + 1).map(account).collect();
+    let accounts: Vec<Account> = (1..=PAYEE_COUNT + 1).map(sample_account).collect();
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     let mut aborted = 0;
-    for payee in 2..=PAYEES + 1 {
+    for payee in 2..=PAYEE_COUNT + 1 {
         inject_failure_on_arrival(CROSS_SHARD_BASE_ID + payee);
-        match cluster.transfer(CROSS_SHARD_BASE_ID + payee, payee).await? {
+        match cluster.submit_payment(CROSS_SHARD_BASE_ID + payee, payee).await? {
             status if is_paid(status) => {}
             status if status == CreateTransferStatus::IdAlreadyFailed.number() => aborted += 1,
             other => return Err(format!("a payment to {payee} has status {other}")),
         }
-        let next = cluster.transfer(CROSS_SHARD_BASE_ID + payee + 100, payee).await?;
+        let next = cluster.submit_payment(CROSS_SHARD_BASE_ID + payee + 100, payee).await?;
         if !is_paid(next) {
             return Err(format!("the next payment to {payee} has status {next}"));
         }
@@ -290,7 +295,7 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
     if aborted == 0 {
         return Err("no payment went to another shard".to_owned());
     }
-    let ids = wire::Ids { ids: records::halves(account(1).id.get()).into_iter().collect() };
+    let ids = wire::Ids { ids: records::halves(sample_account(1).id.get()).into_iter().collect() };
     let payer = cluster.call_with_retry(|gateway| {
         let ids = ids.clone();
         async move { Ledger::lookup_accounts(&gateway, Request::new(ids)).await }
@@ -306,10 +311,10 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
 
 async fn run_scenario(seed: u64) -> Result<(), String> {
     let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
-    let mut simulated = SimCluster::build(seed, 3, 1, limits, Trace::start(false));
+    let mut simulated = SimCluster::build(seed, 3, 1, limits, RunTrace::start(false));
     simulated.bootstrap().await;
     let mut cluster = TestCluster { simulated };
-    let accounts = [1, 2].map(account);
+    let accounts = [1, 2].map(sample_account);
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     check_failing_payment(&cluster).await.map_err(|reason| format!("failing payment: {reason}"))?;
 
@@ -326,7 +331,7 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
     cluster.simulated.start(index).await;
     cluster.simulated.stop(0, true).await;
     let (id, node_address) =
-        (cluster.simulated.hosts[index].id, address(cluster.simulated.hosts[index].id).to_string());
+        (cluster.simulated.hosts[index].id, node_peer_address(cluster.simulated.hosts[index].id).to_string());
     let node = wire::Node { id, peer_address: node_address.clone(), client_address: node_address };
     let replace = wire::ReplaceNodeRequest { lost: cluster.simulated.hosts[0].id, node: Some(node) };
     cluster
@@ -339,8 +344,8 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
         .wait_until_consistent(3, &["create_transfers"])
         .await
         .map_err(|reason| format!("with a new replica: {reason}"))?;
-    for id in PAYMENTS + 1..=2 * PAYMENTS {
-        cluster.pay(id).await?;
+    for id in CONCURRENT_PAYMENT_COUNT + 1..=2 * CONCURRENT_PAYMENT_COUNT {
+        cluster.pay_expecting_success(id).await?;
     }
     check_failing_loan(&cluster).await.map_err(|reason| format!("end of day: {reason}"))?;
     check_failing_cross_shard_payments(seed).await.map_err(|reason| format!("cross-shard payments: {reason}"))

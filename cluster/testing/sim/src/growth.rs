@@ -3,7 +3,7 @@
 
 use crate::payments::{PaymentCluster, ShardPayer, run_scenario};
 use crate::rng::Rng;
-use crate::sim_cluster::{SimCluster, address};
+use crate::sim_cluster::{SimCluster, node_peer_address};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::config::BalancerConfig;
@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Request;
 
-const NODES: u64 = 3;
-const SHARDS: u32 = 6;
+const INITIAL_NODE_COUNT: u64 = 3;
+const SHARD_COUNT: u32 = 6;
 const BATCH_TRANSFERS: u64 = 8;
 const BATCH_INTERVAL: Duration = Duration::from_millis(250);
 const CROSS_SHARD_PPM: u64 = 200_000;
@@ -39,31 +39,34 @@ async fn pay_until(mut payer: ShardPayer, is_done: Arc<AtomicBool>) -> Result<Du
     let mut longest = Duration::ZERO;
     while !is_done.load(Ordering::Relaxed) {
         let started = Instant::now();
-        payer.pay(BATCH_TRANSFERS, CROSS_SHARD_PPM).await?;
+        payer.submit_payment_batch(BATCH_TRANSFERS, CROSS_SHARD_PPM).await?;
         longest = longest.max(started.elapsed());
         tokio::time::sleep_until(started + BATCH_INTERVAL).await;
     }
     Ok(longest)
 }
 
-async fn grow(seed: u64) -> Result<(), String> {
+async fn run_growth_scenario(seed: u64) -> Result<(), String> {
     let balancer = BalancerConfig { settle_seconds: 1, ..BalancerConfig::default() };
-    let mut cluster = PaymentCluster::start(seed, (NODES, SHARDS), balancer).await?;
+    let mut cluster = PaymentCluster::start(seed, (INITIAL_NODE_COUNT, SHARD_COUNT), balancer).await?;
     let (mut rng, is_done, mut clients) =
         (Rng::new(seed, "load"), Arc::<AtomicBool>::default(), JoinSet::new());
     // The clients stay with their first node, which forwards their requests once it has lost the shard.
-    for (shard, shard_index) in (1..=SHARDS).zip(0..) {
-        let (gateway, accounts) = (cluster.leader_of(shard)?, cluster.accounts.clone());
+    for (shard, shard_index) in (1..=SHARD_COUNT).zip(0..) {
+        let (gateway, accounts) = (cluster.leader_gateway(shard)?, cluster.accounts.clone());
         let payer = ShardPayer { gateway, accounts, shard_index, rng: Rng::new(rng.next_u64(), "payer") };
         clients.spawn(pay_until(payer, is_done.clone()));
     }
-    let (operator, simulated) = (cluster.leader_of(1)?, &mut cluster.simulated);
-    for _node in 0..NODES {
+    let (operator, simulated) = (cluster.leader_gateway(1)?, &mut cluster.simulated);
+    for _node in 0..INITIAL_NODE_COUNT {
         let index = simulated.add_host();
         simulated.start(index).await;
         let id = simulated.hosts[index].id;
-        let node =
-            wire::Node { id, peer_address: address(id).to_string(), client_address: address(id).to_string() };
+        let node = wire::Node {
+            id,
+            peer_address: node_peer_address(id).to_string(),
+            client_address: node_peer_address(id).to_string(),
+        };
         operator.add_node(Request::new(node)).await.map_err(|status| format!("node {id}: {status}"))?;
     }
     let started = Instant::now();
@@ -82,5 +85,5 @@ async fn grow(seed: u64) -> Result<(), String> {
 
 /// Runs the scenario and reports whether it passed.
 pub fn run(seed: u64) -> ExitCode {
-    run_scenario(grow(seed))
+    run_scenario(run_growth_scenario(seed))
 }

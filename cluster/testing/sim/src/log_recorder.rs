@@ -3,7 +3,7 @@
 //! **Invariant.** All replicas apply the same entry at the same log index. `oracle::shadow_book` checks the
 //! result of replaying the entries on a second book.
 
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use bytes::Bytes;
 use fen_cluster::environment::ApplyObserver;
 use fen_raft::{EntryBatch, LogPosition};
@@ -19,7 +19,7 @@ pub struct LogRecorder {
     pub(crate) logs: Mutex<BTreeMap<u32, ShardLog>>,
     /// For each shard, its parent shard and the index that the parent had applied.
     pub(crate) copies: Mutex<BTreeMap<u32, (u32, u64)>>,
-    pub(crate) trace: Trace,
+    pub(crate) trace: RunTrace,
 }
 
 impl ApplyObserver for LogRecorder {
@@ -36,7 +36,7 @@ impl ApplyObserver for LogRecorder {
                 if (*term, recorded.timestamp, &recorded.body)
                     != (position.term, entry_batch.timestamp, &entry_batch.body)
                 {
-                    self.trace.fail(&format!(
+                    self.trace.record_failure(&format!(
                         "shard {shard}: two replicas applied different entries at {position:?}"
                     ));
                 }
@@ -47,14 +47,16 @@ impl ApplyObserver for LogRecorder {
     fn on_copy(&self, shard: u32, parent: u32, applied: u64) {
         let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
         if *copies.entry(shard).or_insert((parent, applied)) != (parent, applied) {
-            self.trace.fail(&format!("shard {shard}: replicas started from different copies of the parent"));
+            self.trace.record_failure(&format!(
+                "shard {shard}: replicas started from different copies of the parent"
+            ));
         }
     }
 }
 
 impl LogRecorder {
     /// Creates an empty record.
-    pub fn new(trace: Trace) -> Self {
+    pub fn new(trace: RunTrace) -> Self {
         Self { logs: Mutex::default(), copies: Mutex::default(), trace }
     }
 

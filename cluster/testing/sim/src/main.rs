@@ -124,9 +124,11 @@ fn main() -> ExitCode {
 fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
     entropy::set_seed(seed);
     #[cfg(feature = "planted")]
-    options.bug.and_then(|number| fen_sim::mutations::ALL.get(number)).into_iter().for_each(|bug| {
-        fen_sim::mutations::inject(*bug);
-    });
+    options.bug.and_then(|number| fen_sim::mutations::INJECTABLE_BUGS.get(number)).into_iter().for_each(
+        |bug| {
+            fen_sim::mutations::inject(*bug);
+        },
+    );
     marks::install_subscriber(options.log);
     let panics = run::install_panic_hook();
     // A new thread reinitialises its random state, now that the seed is set.

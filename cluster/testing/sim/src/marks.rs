@@ -34,7 +34,7 @@ const LOG_MARKS: &[(&str, &str)] = &[
 ];
 
 /// The coverage marks that a large number of seeds should reach.
-pub const MARKS: &[&str] = &[
+pub const EXPECTED_COVERAGE_MARKS: &[&str] = &[
     "backup restored",
     "bit flipped in the ledger's files",
     "bit flipped in the log",

@@ -2,12 +2,12 @@
 //! seeds.
 
 use crate::batch;
-use fen_raft::mutations::Bug;
+use fen_raft::mutations::InjectableBug;
 pub use fen_raft::mutations::inject;
 use std::process::ExitCode;
 
 /// All injectable bugs.
-pub const ALL: [Bug; 15] = Bug::ALL;
+pub const INJECTABLE_BUGS: [InjectableBug; 15] = InjectableBug::ALL;
 /// The number of seeds within which each bug must be detected.
 const SEEDS_MAX: u64 = 200;
 
@@ -15,7 +15,7 @@ const SEEDS_MAX: u64 = 200;
 /// reported.
 pub fn run(jobs: usize) -> ExitCode {
     let mut missed = 0_u8;
-    for (number, bug) in ALL.into_iter().enumerate() {
+    for (number, bug) in INJECTABLE_BUGS.into_iter().enumerate() {
         if let Some((seeds, failure)) = batch::first_failure(SEEDS_MAX, jobs, &["--bug", &number.to_string()])
         {
             println!("{bug:?}: found after {seeds} seeds: {failure}");

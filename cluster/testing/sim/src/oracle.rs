@@ -25,11 +25,11 @@ pub mod shadow_book;
 pub mod trail;
 
 use crate::clients::trader::EUR;
-use crate::clients::{CNY, History, POST_OR_VOID};
+use crate::clients::{CNY_LEDGER, ClientHistory, POST_OR_VOID};
 use crate::oracle::responses::clearing_accounts;
-use crate::oracle::trail::Trail;
+use crate::oracle::trail::TransferTrail;
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_api::{records, wire};
 use fen_book::{Account, AccountId, Command};
 use fen_cluster::route::{Home, home};
@@ -60,7 +60,7 @@ pub struct ReplicaDigests {
 
 impl ReplicaDigests {
     /// Inspects every running replica.
-    pub async fn inspect(&mut self, sim_cluster: &SimCluster) {
+    pub async fn inspect_replicas(&mut self, sim_cluster: &SimCluster) {
         for host in &sim_cluster.hosts {
             let Some((node, incarnation)) = &host.running else { continue };
             for shard in 1..=sim_cluster.shards {
@@ -72,7 +72,7 @@ impl ReplicaDigests {
                 });
                 let Ok(Ok(view)) = tokio::time::timeout(INSPECT_TIMEOUT, view).await else { continue };
                 if !incarnation.has_ended() {
-                    self.compare(host.id, shard, &view, &sim_cluster.trace);
+                    self.compare_replica(host.id, shard, &view, &sim_cluster.trace);
                 }
             }
         }
@@ -80,18 +80,18 @@ impl ReplicaDigests {
 
     /// Returns the digest and clock of a shard's replicas after `applied` commands, if a replica was
     /// inspected at that position.
-    pub fn at(&self, shard: u32, applied: u64) -> Option<([u8; 32], u64)> {
+    pub fn digest_and_clock_at(&self, shard: u32, applied: u64) -> Option<([u8; 32], u64)> {
         self.seen.get(&(shard, applied)).map(|(digest, clock, _)| (*digest, *clock))
     }
 
-    fn compare(&mut self, node: u64, shard: u32, view: &ReplicaView, trace: &Trace) {
+    fn compare_replica(&mut self, node: u64, shard: u32, view: &ReplicaView, trace: &RunTrace) {
         let (digest, clock, other) =
             *self.seen.entry((shard, view.applied)).or_insert((view.digest, view.clock, node));
         if other != node {
-            trace.cover("replicas compared at the same log position");
+            trace.record_coverage("replicas compared at the same log position");
         }
         if digest != view.digest || clock != view.clock {
-            trace.fail(&format!(
+            trace.record_failure(&format!(
                 "shard {shard} after {} commands: node {node} and node {other} have different {}",
                 view.applied,
                 if digest == view.digest { "clocks" } else { "books" }
@@ -103,14 +103,14 @@ impl ReplicaDigests {
 /// Returns the shard of a customer account.
 pub fn shard_of_account(directory: &fen_cluster::directory::Directory, account: AccountId) -> Option<u32> {
     match home(account) {
-        Home::Slot(slot) => directory.shard_of(slot).map(|group| group.0),
+        Home::Slot(slot) => directory.shard_of_slot(slot).map(|group| group.0),
         Home::Everywhere | Home::Inherited => None,
     }
 }
 
 /// Audits every replica and compares each of its accounts with the model.
 pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Model>, accounts: &[AccountId]) {
-    let accounts = [accounts, &clearing_accounts(sim_cluster.shards, CNY)].concat();
+    let accounts = [accounts, &clearing_accounts(sim_cluster.shards, CNY_LEDGER)].concat();
     let accounts = &accounts[..];
     for host in &sim_cluster.hosts {
         let Some((node, _)) = &host.running else { continue };
@@ -123,19 +123,22 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
             });
             let Ok(Ok((actual, audit, clock))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await
             else {
-                sim_cluster.trace.fail(&format!("node {}: cannot inspect shard {shard}", host.id));
+                sim_cluster.trace.record_failure(&format!("node {}: cannot inspect shard {shard}", host.id));
                 continue;
             };
             for fault in &audit.faults {
-                sim_cluster.trace.fail(&format!("audit of shard {shard} on node {}: {fault}", host.id));
+                sim_cluster
+                    .trace
+                    .record_failure(&format!("audit of shard {shard} on node {}: {fault}", host.id));
             }
             for totals in audit.ledgers.values() {
                 if totals.debits_posted != totals.credits_posted
                     || totals.debits_pending != totals.credits_pending
                 {
-                    sim_cluster
-                        .trace
-                        .fail(&format!("shard {shard} on node {}: debits do not equal credits", host.id));
+                    sim_cluster.trace.record_failure(&format!(
+                        "shard {shard} on node {}: debits do not equal credits",
+                        host.id
+                    ));
                 }
             }
             // Replicas may be at different points in time. Each is compared with the model at its own clock.
@@ -144,13 +147,13 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
             let expected = model.lookup_accounts(accounts);
             for (id, (book, model)) in accounts.iter().zip(actual.iter().zip(&expected)) {
                 let Some(book) = book else { continue };
-                if model.as_ref().map(balances) != Some(balances(book)) {
-                    sim_cluster.trace.fail(&format!(
+                if model.as_ref().map(balance_amounts) != Some(balance_amounts(book)) {
+                    sim_cluster.trace.record_failure(&format!(
                         "account {id:?} of shard {shard} on node {}: the ledger has {:?}, the model \
                          has {:?}",
                         host.id,
-                        balances(book),
-                        model.as_ref().map(balances)
+                        balance_amounts(book),
+                        model.as_ref().map(balance_amounts)
                     ));
                 }
             }
@@ -158,7 +161,7 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
     }
 }
 
-fn balances(account: &Account) -> [u128; 4] {
+fn balance_amounts(account: &Account) -> [u128; 4] {
     [
         account.debits_pending.get(),
         account.debits_posted.get(),
@@ -169,8 +172,13 @@ fn balances(account: &Account) -> [u128; 4] {
 
 /// Checks that every transfer acknowledged as `posted` exists as requested, with the timestamp of its
 /// response, and that no rejected transfer exists.
-pub async fn check_stored_transfers(sim_cluster: &SimCluster, history: &History, trail: &Trail) {
-    let Some(endpoint) = (0..sim_cluster.hosts.len()).find_map(|index| sim_cluster.endpoint(index)) else {
+pub async fn check_stored_transfers(
+    sim_cluster: &SimCluster,
+    history: &ClientHistory,
+    trail: &TransferTrail,
+) {
+    let Some(endpoint) = (0..sim_cluster.hosts.len()).find_map(|index| sim_cluster.client_endpoint(index))
+    else {
         return;
     };
     let requests: Vec<_> = history.transfers.iter().zip(&trail.posted).collect();
@@ -190,7 +198,7 @@ pub async fn check_stored_transfers(sim_cluster: &SimCluster, history: &History,
         for ((request, posted), found) in requests.iter().zip(found) {
             let requested = &request.transfer;
             let id = requested.id.get();
-            let fail = |message: &str| sim_cluster.trace.fail(&format!("transfer {id} {message}"));
+            let fail = |message: &str| sim_cluster.trace.record_failure(&format!("transfer {id} {message}"));
             let found = found.transfer.map(|message| records::transfer(&message));
             match (found, posted) {
                 (None, None) => {}
@@ -238,7 +246,7 @@ pub async fn check_clearing(sim_cluster: &SimCluster) {
         let mut proposers = intact_hosts
             .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
-        let ids = [CNY, EUR].map(|ledger| clearing_accounts(sim_cluster.shards, ledger)).concat();
+        let ids = [CNY_LEDGER, EUR].map(|ledger| clearing_accounts(sim_cluster.shards, ledger)).concat();
         let inspection = proposer.group().read_local(move |machine| {
             let found = ids.iter().filter_map(|id| machine.shard().book().account(*id));
             found.map(|account| machine.books().account_view(account)).collect::<Vec<_>>()
@@ -246,18 +254,20 @@ pub async fn check_clearing(sim_cluster: &SimCluster) {
         let Ok(Ok(found)) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else { continue };
         for account in found {
             let sum = sums.entry(account.id).or_default();
-            sum.iter_mut().zip(balances(&account)).for_each(|(sum, part)| *sum += part);
+            sum.iter_mut().zip(balance_amounts(&account)).for_each(|(sum, part)| *sum += part);
         }
     }
     for (account, [debits_pending, debits_posted, credits_pending, credits_posted]) in sums {
         if debits_posted != credits_posted {
-            sim_cluster.trace.fail(&format!(
+            sim_cluster.trace.record_failure(&format!(
                 "clearing account {account:?} does not balance: {debits_posted} debited, \
                  {credits_posted} credited"
             ));
         }
         if (debits_pending, credits_pending) != (0, 0) {
-            sim_cluster.trace.fail(&format!("clearing account {account:?} still has pending amounts"));
+            sim_cluster
+                .trace
+                .record_failure(&format!("clearing account {account:?} still has pending amounts"));
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::oracle::shard_of_account;
 use crate::rng::Rng;
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use bytes::Bytes;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, wire};
@@ -17,9 +17,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
 
-const CNY: LedgerCode = LedgerCode::new(156);
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 /// A request fails the scenario if it takes longer than this, including retries.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// A running cluster with two accounts on each shard.
@@ -36,7 +36,7 @@ impl PaymentCluster {
         balancer: BalancerConfig,
     ) -> Result<Self, String> {
         let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 100 };
-        let mut simulated = SimCluster::build(seed, nodes, shards, limits, Trace::start(false));
+        let mut simulated = SimCluster::build(seed, nodes, shards, limits, RunTrace::start(false));
         simulated.balancer = balancer;
         simulated.bootstrap().await;
         let (node, _) = simulated.hosts[0].running.as_ref().ok_or("the first node is not running")?;
@@ -46,15 +46,19 @@ impl PaymentCluster {
             ids.filter(|id| shard_of_account(&directory, *id) == Some(shard)).take(2).collect()
         };
         let accounts: Vec<Vec<AccountId>> = (1..=shards).map(accounts_of).collect();
-        let account =
-            |id: &AccountId| Account { id: *id, ledger: CNY, code: Code::new(2), ..Account::default() };
+        let account = |id: &AccountId| Account {
+            id: *id,
+            ledger: CNY_LEDGER,
+            code: Code::new(2),
+            ..Account::default()
+        };
         let opened: Vec<Account> = accounts.iter().flatten().map(account).collect();
         submit(node.gateway(), wire::RecordKind::Accounts, records::pack_accounts(&opened)).await?;
         Ok(Self { simulated, accounts })
     }
 
     /// Returns the gateway of a shard's leader, to which a client would send the shard's payments.
-    pub(crate) fn leader_of(&self, shard: u32) -> Result<Gateway, String> {
+    pub(crate) fn leader_gateway(&self, shard: u32) -> Result<Gateway, String> {
         let mut nodes = self.simulated.hosts.iter().filter_map(|host| host.running.as_ref());
         let leader = nodes.find(|(node, _)| {
             node.context()
@@ -75,7 +79,9 @@ async fn submit(gateway: &Gateway, kind: wire::RecordKind, records: Bytes) -> Re
                 let results = records::unpack_results(&reply.get_ref().results).ok_or("malformed results")?;
                 return Ok(results.iter().map(|result| result.status).collect());
             }
-            Err(status) if started.elapsed() > TIMEOUT => return Err(format!("no response: {status}")),
+            Err(status) if started.elapsed() > REQUEST_TIMEOUT => {
+                return Err(format!("no response: {status}"));
+            }
             Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
         }
     }
@@ -92,17 +98,22 @@ pub(crate) struct ShardPayer {
 
 impl ShardPayer {
     /// Posts a batch in which the given share of payments, in parts per million, goes to random other shards.
-    pub(crate) async fn pay(&mut self, count: u64, cross_shard_ppm: u64) -> Result<(), String> {
+    pub(crate) async fn submit_payment_batch(
+        &mut self,
+        count: u64,
+        cross_shard_ppm: u64,
+    ) -> Result<(), String> {
         let (own, shards) = (self.shard_index, self.accounts.len());
         let mut transfers = Vec::new();
         for _payment in 0..count {
-            let offset = if self.rng.chance(cross_shard_ppm) { 1 + self.rng.index(shards - 1) } else { 0 };
+            let offset =
+                if self.rng.chance(cross_shard_ppm) { 1 + self.rng.random_index(shards - 1) } else { 0 };
             transfers.push(Transfer {
                 id: TransferId::new((1 + own as u128) << 64 | u128::from(self.rng.next_u64())),
                 debit_account_id: self.accounts[own][0],
                 credit_account_id: self.accounts[(own + offset) % shards][1],
                 amount: Amount::new(1),
-                ledger: CNY,
+                ledger: CNY_LEDGER,
                 code: Code::new(1),
                 ..Transfer::default()
             });

@@ -13,7 +13,7 @@ use crate::rng::Rng;
 use crate::sim_cluster::PASSIVE_BALANCER;
 use crate::wire::NetworkConditions;
 use fen_cluster::config::BalancerConfig;
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 
 /// One fault to inject.
 #[allow(missing_docs, reason = "each variant's doc comment explains its fields")]
@@ -128,16 +128,16 @@ impl RunPlan {
     /// Generates the plan for a seed.
     pub fn generate(seed: u64) -> Self {
         let mut rng = Rng::new(seed, "plan");
-        let nodes = [3, 3, 3, 5, 5, 7][rng.index(6)];
-        let shards = [1, 1, 2, 2, 3, 4][rng.index(6)];
+        let nodes = [3, 3, 3, 5, 5, 7][rng.random_index(6)];
+        let shards = [1, 1, 2, 2, 3, 4][rng.random_index(6)];
         // Swarm testing: each run injects some kinds of fault often and others never.
         let kinds: Vec<u64> = (0..14).filter(|_| rng.chance(450_000)).collect();
         let count = rng.between(2, 14);
-        let corrupting_node = rng.index(usize::try_from(nodes).unwrap_or(3));
+        let corrupting_node = rng.random_index(usize::try_from(nodes).unwrap_or(3));
         let mut faults = Vec::new();
         for _fault in 0..count {
             let at = rng.between(500, FAULT_PHASE_MS);
-            let kind = if kinds.is_empty() { rng.below(14) } else { kinds[rng.index(kinds.len())] };
+            let kind = if kinds.is_empty() { rng.below(14) } else { kinds[rng.random_index(kinds.len())] };
             faults.push((at, random_fault(&mut rng, kind, nodes, shards, corrupting_node)));
         }
         let corrupts = |fault: &PlannedFault| {
@@ -152,24 +152,24 @@ impl RunPlan {
         faults.extend(planned_backups(seed, shards));
         faults.extend(disk_image_restore(seed, nodes));
         let mut business_rng = Rng::new(seed, "business");
-        let lenders = [0, 0, 1, 1, 2][business_rng.index(5)];
-        let payrolls = [0, 0, 1, 2][business_rng.index(4)];
+        let lenders = [0, 0, 1, 1, 2][business_rng.random_index(5)];
+        let payrolls = [0, 0, 1, 2][business_rng.random_index(4)];
         let grants = if lenders + payrolls == 0 { grant_change_count(seed) } else { 0 };
         faults.extend(stale_grant_faults(seed, grants));
         let mut trade_rng = Rng::new(seed, "trade");
-        let traders = if grants == 0 { [0, 0, 1, 1, 2][trade_rng.index(5)] } else { 0 };
+        let traders = if grants == 0 { [0, 0, 1, 1, 2][trade_rng.random_index(5)] } else { 0 };
         faults.sort_by_key(|(at, _)| *at);
         Self {
             nodes,
             shards,
-            replicas: [3, 5][Rng::new(seed, "replicas").index(2)],
+            replicas: [3, 5][Rng::new(seed, "replicas").random_index(2)],
             clients: rng.between(1, 6),
             operations: rng.between(10, 60),
             lenders: (lenders, business_rng.between(5, 25)),
             payrolls: (payrolls, business_rng.between(1, 2)),
             traders: (traders, trade_rng.between(10, 60)),
             grants,
-            retained_entries: [1, 10, 1_000][rng.index(3)],
+            retained_entries: [1, 10, 1_000][rng.random_index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
             balancer: random_balancer_config(seed),
             faults,
@@ -190,12 +190,12 @@ fn membership_changes(
     corrupting_node: Option<usize>,
 ) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "members");
-    let count = [0, 0, 0, 1, 2, 3][rng.index(6)];
+    let count = [0, 0, 0, 1, 2, 3][rng.random_index(6)];
     let mut generate = || {
         let at = rng.between(500, FAULT_PHASE_MS);
-        let node = rng.index(usize::try_from(nodes).unwrap_or(3));
+        let node = rng.random_index(usize::try_from(nodes).unwrap_or(3));
         let shard = 1 + u32::try_from(rng.below(u64::from(shards))).unwrap_or(0);
-        let random = rng.index(1_000);
+        let random = rng.random_index(1_000);
         let fault = match rng.below(8) {
             0 | 1 => {
                 PlannedFault::Membership(MembershipChange::Replace { node: corrupting_node.unwrap_or(node) })
@@ -225,12 +225,12 @@ fn rolling_upgrade(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
 /// In some runs, splits a shard. Some of those lose a node of the new shard or cancel the split.
 fn shard_split(seed: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "growth");
-    let mut changes = vec![MembershipChange::Split { random: rng.index(1_000) }];
+    let mut changes = vec![MembershipChange::Split { random: rng.random_index(1_000) }];
     if !rng.chance(200_000) {
         return Vec::new();
     }
     let (at, delay_ms) = (rng.between(500, FAULT_PHASE_MS), rng.below(500));
-    let (random, down_ms) = (rng.index(1_000), rng.between(0, 12_000));
+    let (random, down_ms) = (rng.random_index(1_000), rng.between(0, 12_000));
     match rng.below(5) {
         0 | 1 => changes.push(MembershipChange::KillDuringSplit { random, delay_ms, down_ms }),
         2 => changes.push(MembershipChange::CancelSplit { delay_ms }),
@@ -266,7 +266,7 @@ fn grant_change_count(seed: u64) -> u64 {
     let mut rng = Rng::new(seed, "grants");
     let changes = rng.between(3, 12);
     // Shards enforce grants from this behaviour version on.
-    if Release::CURRENT.behaviour >= 3 && rng.chance(700_000) { changes } else { 0 }
+    if ReleaseVersions::CURRENT.behaviour >= 3 && rng.chance(700_000) { changes } else { 0 }
 }
 
 /// While roles change, cuts off one node after another from the updates, so that payers can try revoked
@@ -274,8 +274,10 @@ fn grant_change_count(seed: u64) -> u64 {
 fn stale_grant_faults(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "old grants");
     let mut generate = || {
-        let fault =
-            PlannedFault::DirectoryCutOff { random: rng.index(1_000), duration_ms: rng.between(500, 3_000) };
+        let fault = PlannedFault::DirectoryCutOff {
+            random: rng.random_index(1_000),
+            duration_ms: rng.between(500, 3_000),
+        };
         (rng.between(500, FAULT_PHASE_MS / 2), fault)
     };
     (0..grants / 2).map(|_| generate()).collect()
@@ -287,7 +289,7 @@ fn disk_image_restore(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
     if !rng.chance(300_000) {
         return Vec::new();
     }
-    let node = rng.index(usize::try_from(nodes).unwrap_or(3));
+    let node = rng.random_index(usize::try_from(nodes).unwrap_or(3));
     let image = rng.between(500, FAULT_PHASE_MS);
     let restored = image + rng.between(1, FAULT_PHASE_MS / 2);
     vec![(image, PlannedFault::DiskImage { node }), (restored, PlannedFault::RestoreDiskImage { node })]
@@ -296,7 +298,7 @@ fn disk_image_restore(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
 /// In some runs, slows a disk for longer than any other fault lasts.
 fn slow_disk(seed: u64, nodes: u64) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "slow disk");
-    let node = rng.index(usize::try_from(nodes).unwrap_or(3));
+    let node = rng.random_index(usize::try_from(nodes).unwrap_or(3));
     let (delay_ms_max, duration_ms) = (rng.between(5, 400), rng.between(1_000, 12_000));
     let fault = PlannedFault::SlowDisk { node, delay_ms_max, duration_ms };
     rng.chance(250_000).then(|| (rng.between(500, FAULT_PHASE_MS), fault))
@@ -305,13 +307,13 @@ fn slow_disk(seed: u64, nodes: u64) -> Option<(u64, PlannedFault)> {
 /// In some runs, keeps a disk full until the healing phase, which outlasts the log's reserved space.
 fn full_disk(seed: u64, nodes: u64) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "full disk");
-    let node = rng.index(usize::try_from(nodes).unwrap_or(3));
+    let node = rng.random_index(usize::try_from(nodes).unwrap_or(3));
     let fault = PlannedFault::DiskFull { node, duration_ms: 2 * FAULT_PHASE_MS };
     rng.chance(150_000).then(|| (rng.between(500, FAULT_PHASE_MS / 4), fault))
 }
 
 fn random_fault(rng: &mut Rng, kind: u64, nodes: u64, shards: u32, corrupting_node: usize) -> PlannedFault {
-    let random_node = |rng: &mut Rng| rng.index(usize::try_from(nodes).unwrap_or(3));
+    let random_node = |rng: &mut Rng| rng.random_index(usize::try_from(nodes).unwrap_or(3));
     let node = random_node(rng);
     let duration_ms = rng.between(100, 6_000);
     match kind {
@@ -349,8 +351,8 @@ fn random_fault(rng: &mut Rng, kind: u64, nodes: u64, shards: u32, corrupting_no
         _corruption => {
             if rng.chance(500_000) {
                 let after_writes = rng.below(12);
-                let mode =
-                    [BadWrite::Lost, BadWrite::Lost, BadWrite::Misdirected, BadWrite::BitFlip][rng.index(4)];
+                let mode = [BadWrite::Lost, BadWrite::Lost, BadWrite::Misdirected, BadWrite::BitFlip]
+                    [rng.random_index(4)];
                 PlannedFault::SilentCorruption { node: corrupting_node, after_writes, mode }
             } else {
                 PlannedFault::BitRot { node: corrupting_node, bits: rng.between(1, 4) }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 pub(crate) const SPLITMIX_INCREMENT: u64 = 0x9E37_79B9_7F4A_7C15;
 
-pub(crate) fn mix(state: u64) -> u64 {
+pub(crate) fn splitmix64(state: u64) -> u64 {
     let mut mix = state.wrapping_add(SPLITMIX_INCREMENT);
     mix = (mix ^ (mix >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     mix = (mix ^ (mix >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -19,14 +19,14 @@ impl Rng {
     /// another.
     pub fn new(seed: u64, purpose: &str) -> Self {
         let purpose = crc32c::crc32c(purpose.as_bytes());
-        Self(mix(seed ^ u64::from(purpose).rotate_left(32)))
+        Self(splitmix64(seed ^ u64::from(purpose).rotate_left(32)))
     }
 
     /// Returns a random `u64`.
     pub fn next_u64(&mut self) -> u64 {
         let state = self.0;
         self.0 = self.0.wrapping_add(SPLITMIX_INCREMENT);
-        mix(state)
+        splitmix64(state)
     }
 
     /// Returns a number in `0..limit`.
@@ -40,7 +40,7 @@ impl Rng {
     }
 
     /// Returns a random index into a collection of the given length.
-    pub fn index(&mut self, length: usize) -> usize {
+    pub fn random_index(&mut self, length: usize) -> usize {
         let value = self.below(length as u64);
         usize::try_from(value).expect("a number below a usize length fits in usize")
     }
@@ -51,7 +51,7 @@ impl Rng {
     }
 
     /// Returns a random duration of `from_ms..=to_ms` milliseconds.
-    pub fn delay(&mut self, from_ms: u64, to_ms: u64) -> Duration {
+    pub fn random_duration(&mut self, from_ms: u64, to_ms: u64) -> Duration {
         Duration::from_millis(self.between(from_ms, to_ms))
     }
 }

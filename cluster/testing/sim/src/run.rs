@@ -9,17 +9,17 @@ use crate::clients::lender::Lender;
 use crate::clients::officers::{self, SecurityOfficers};
 use crate::clients::payroll::PayrollClient;
 use crate::clients::trader::Trader;
-use crate::clients::{BANK, ClientContext, History, SimClient};
+use crate::clients::{BANK_ACCOUNT, ClientContext, ClientHistory, SimClient};
 use crate::marks;
 use crate::oracle::{self, ReplicaDigests};
 use crate::plan::RunPlan;
 use crate::rng::Rng;
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use crate::wire::NetworkConditions;
 use fen_book::AccountId;
 use fen_cluster::NodeResourceLimits;
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -61,7 +61,7 @@ pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let runtime = runtime.expect("building the runtime cannot fail");
     runtime.block_on(async {
         let plan = RunPlan::generate(seed);
-        let trace = Trace::start(verbose);
+        let trace = RunTrace::start(verbose);
         trace.log(&format!(
             "seed {seed}: {} nodes, {} shards, {} clients, {} lenders, {} payrolls, {} traders, {} faults",
             plan.nodes,
@@ -104,7 +104,7 @@ pub fn install_panic_hook() -> Arc<Mutex<Option<String>>> {
 struct SimRun {
     seed: u64,
     plan: RunPlan,
-    trace: Trace,
+    trace: RunTrace,
     sim_cluster: SimCluster,
     client_context: ClientContext,
     accounts: Vec<AccountId>,
@@ -144,7 +144,7 @@ pub(crate) fn accounts_by_shard(sim_cluster: &SimCluster) -> Vec<Vec<AccountId>>
 }
 
 impl SimRun {
-    async fn start_run(seed: u64, plan: RunPlan, trace: Trace) -> Self {
+    async fn start_run(seed: u64, plan: RunPlan, trace: RunTrace) -> Self {
         let limits = NodeResourceLimits {
             cache_mb: 1,
             replay_mb: 1,
@@ -156,11 +156,13 @@ impl SimRun {
         sim_cluster.balancer = plan.balancer.clone();
         sim_cluster.bootstrap().await;
         let accounts_by_shard = accounts_by_shard(&sim_cluster);
-        let accounts = std::iter::once(BANK).chain(accounts_by_shard.iter().flatten().copied()).collect();
-        let endpoints = (0..sim_cluster.hosts.len()).map(|index| sim_cluster.endpoint(index)).collect();
+        let accounts =
+            std::iter::once(BANK_ACCOUNT).chain(accounts_by_shard.iter().flatten().copied()).collect();
+        let endpoints =
+            (0..sim_cluster.hosts.len()).map(|index| sim_cluster.client_endpoint(index)).collect();
         let client_context = ClientContext {
             endpoints: Arc::new(Mutex::new(endpoints)),
-            history: Arc::new(Mutex::new(History::default())),
+            history: Arc::new(Mutex::new(ClientHistory::default())),
             accounts_by_shard: Arc::new(accounts_by_shard),
             trace: trace.clone(),
         };
@@ -204,27 +206,27 @@ impl SimRun {
         let started = Instant::now();
         for (at, fault) in self.plan.faults.clone() {
             while started.elapsed() < Duration::from_millis(at) && !self.trace.has_failed() {
-                self.supervise().await;
+                self.run_supervision_round().await;
             }
-            self.inject(fault).await;
+            self.inject_fault(fault).await;
         }
     }
 
     /// Runs one round of supervision, as an operator's process supervisor would.
-    async fn supervise(&mut self) {
+    async fn run_supervision_round(&mut self) {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         let now = Instant::now();
         for index in 0..self.sim_cluster.hosts.len() {
             let Some((_, disk_session)) = &self.sim_cluster.hosts[index].running else { continue };
             if disk_session.has_ended() {
-                let downtime = self.rng.delay(0, 3_000);
+                let downtime = self.rng.random_duration(0, 3_000);
                 self.stop(index, true, downtime).await;
             } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running
                 && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await
             {
                 self.trace.log(&format!("node {} stopped itself: {reason}", index + 1));
-                self.trace.cover("node stopped after a disk error");
-                let downtime = self.rng.delay(0, 1_000);
+                self.trace.record_coverage("node stopped after a disk error");
+                let downtime = self.rng.random_duration(0, 1_000);
                 self.stop(index, false, downtime).await;
             }
         }
@@ -244,10 +246,10 @@ impl SimRun {
                     self.trigger_snapshots(node).await;
                 }
             }
-            self.heal(end);
+            self.end_fault(end);
         }
         if self.rng.chance(200_000) {
-            self.digests.inspect(&self.sim_cluster).await;
+            self.digests.inspect_replicas(&self.sim_cluster).await;
         }
         self.watch_terms();
     }
@@ -259,19 +261,19 @@ impl SimRun {
                 let known = self.terms.entry(group.group).or_insert(group.term);
                 if group.term > *known {
                     *known = group.term;
-                    self.trace.cover("new Raft term");
+                    self.trace.record_coverage("new Raft term");
                     let shard_proposer = node.context().router.proposer(GroupId(group.group));
                     if shard_proposer.is_some_and(|proposer| proposer.open_cross_shard_transfers() > 0) {
-                        self.trace.cover("new leader found in-flight transfers");
+                        self.trace.record_coverage("new leader found in-flight transfers");
                     }
                 }
             }
         }
     }
 
-    fn heal(&mut self, end: FaultEnd) {
+    fn end_fault(&mut self, end: FaultEnd) {
         match end {
-            FaultEnd::Partition(links) => self.sim_cluster.network.unblock(&links),
+            FaultEnd::Partition(links) => self.sim_cluster.network.unblock_routes(&links),
             FaultEnd::DegradedNetwork => self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY),
             FaultEnd::Slow(index) => self.sim_cluster.hosts[index].latency.set_delay_ms_max(0),
             FaultEnd::SlowDisk(index) => self.sim_cluster.hosts[index].latency.set_disk_delay_ms_max(0),
@@ -296,7 +298,7 @@ impl SimRun {
 
     fn update_client_endpoint(&self, index: usize) {
         let mut endpoints = self.client_context.endpoints.lock().unwrap_or_else(PoisonError::into_inner);
-        endpoints[index] = self.sim_cluster.endpoint(index);
+        endpoints[index] = self.sim_cluster.client_endpoint(index);
     }
 
     fn schedule_fault_end(&mut self, milliseconds: u64, end: FaultEnd) {
@@ -309,13 +311,14 @@ impl SimRun {
         self.sim_cluster.network.unblock_all();
         self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY);
         self.fault_ends.clear();
-        let has_next_release = self.sim_cluster.hosts.iter().any(|host| host.release == Release::NEXT);
+        let has_next_release =
+            self.sim_cluster.hosts.iter().any(|host| host.release == ReleaseVersions::NEXT_RELEASE);
         for index in 0..self.sim_cluster.hosts.len() {
             let host = &mut self.sim_cluster.hosts[index];
             if has_next_release {
-                host.release = Release::NEXT;
+                host.release = ReleaseVersions::NEXT_RELEASE;
             }
-            host.disk.heal();
+            host.disk.clear_faults();
             host.disk.set_capacity(None);
             host.latency.set_delay_ms_max(0);
             host.latency.set_disk_delay_ms_max(0);
@@ -338,25 +341,25 @@ impl SimRun {
         self.trace.log("all clients have received their responses");
         while !self.is_upgraded().await || !self.is_reconciled().await {
             if Instant::now() > deadline {
-                return self.trace.fail("the cluster directory's plan did not complete");
+                return self.trace.record_failure("the cluster directory's plan did not complete");
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         while !self.replicas_agree() {
             if Instant::now() > deadline {
-                return self.trace.fail("the replicas did not converge on one log position");
+                return self.trace.record_failure("the replicas did not converge on one log position");
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         self.update_shard_count();
         while let Some(description) = self.find_in_flight().await {
             if Instant::now() > deadline {
                 self.trace.log(&description);
-                return self.trace.fail("cross-shard transfers did not complete");
+                return self.trace.record_failure("cross-shard transfers did not complete");
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
-        self.digests.inspect(&self.sim_cluster).await;
+        self.digests.inspect_replicas(&self.sim_cluster).await;
     }
 
     /// Waits until all clients have received their responses.
@@ -367,9 +370,11 @@ impl SimRun {
             }
             if Instant::now() > deadline {
                 let waiting = self.clients.iter().filter(|client| !client.is_finished()).count();
-                return self.trace.fail(&format!("{waiting} clients are still waiting for a response"));
+                return self
+                    .trace
+                    .record_failure(&format!("{waiting} clients are still waiting for a response"));
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
     }
 
@@ -413,7 +418,7 @@ impl SimRun {
             let assigned = directory.shards.iter().filter(|shard| shard.holders.contains(&host.id));
             let absent = assigned.filter(|shard| router.proposer(GroupId(shard.group)).is_none()).count();
             if host.disk_corrupted && is_late && absent > 0 {
-                self.trace.cover("shard stopped on silent disk corruption");
+                self.trace.record_coverage("shard stopped on silent disk corruption");
             } else {
                 missing += absent;
             }
@@ -435,7 +440,7 @@ impl SimRun {
         if self.missing_shards() > 0 {
             return false;
         }
-        let groups = self.directory().map_or(0, |directory| directory.shards.len()) + 1;
+        let groups = self.cluster_directory().map_or(0, |directory| directory.shards.len()) + 1;
         let is_converged = |positions: &Vec<(u64, u64)>| {
             positions.iter().all(|(index, last)| *index == positions[0].0 && index == last)
         };
@@ -449,7 +454,7 @@ impl SimRun {
             let mut history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
             std::mem::take(&mut *history)
         };
-        let trail = oracle::trail::reconstruct(&self.sim_cluster, &history).await;
+        let trail = oracle::trail::reconstruct_trail(&self.sim_cluster, &history).await;
         let models = if self.sim_cluster.has_split {
             BTreeMap::new()
         } else {
@@ -464,19 +469,19 @@ impl SimRun {
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
         while !self.replicas_agree() && !self.trace.has_failed() {
             if Instant::now() > deadline {
-                return self.trace.fail("the replicas did not converge after all nodes restarted");
+                return self.trace.record_failure("the replicas did not converge after all nodes restarted");
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
-        self.digests.inspect(&self.sim_cluster).await;
+        self.digests.inspect_replicas(&self.sim_cluster).await;
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
-        let replay = |shard| (shard, self.sim_cluster.log_record.replay(shard, &self.digests));
-        let shards = self.directory().map(|directory| directory.shards.clone()).unwrap_or_default();
+        let replay = |shard| (shard, self.sim_cluster.log_record.replay_shard_log(shard, &self.digests));
+        let shards = self.cluster_directory().map(|directory| directory.shards.clone()).unwrap_or_default();
         let replays: BTreeMap<_, _> = shards.iter().map(|shard| shard.group).map(replay).collect();
         if replays.is_empty() {
-            self.trace.fail("no running node has the cluster directory");
+            self.trace.record_failure("no running node has the cluster directory");
         }
         if !self.sim_cluster.has_split {
             let mut rng = Rng::new(self.seed, "moment");
@@ -484,11 +489,11 @@ impl SimRun {
                 self.sim_cluster.log_record.restore_at_random_time(&mut rng),
                 &self.trace,
             );
-            self.trace.cover("consistent cut taken across all logs");
+            self.trace.record_coverage("consistent cut taken across all logs");
         }
         oracle::loans::check_loans(&self.trace, &history, &replays);
         oracle::receivables::check_receivables(&self.sim_cluster, &history).await;
-        if let Some(directory) = self.directory().filter(|_| !self.sim_cluster.has_split) {
+        if let Some(directory) = self.cluster_directory().filter(|_| !self.sim_cluster.has_split) {
             for (shard, replayed) in &replays {
                 oracle::receivables::check_spending_rules(
                     &self.trace,

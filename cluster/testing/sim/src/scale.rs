@@ -17,7 +17,7 @@ use tokio::time::Instant;
 const BATCH_TRANSFERS: u32 = 100;
 const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// The length of each measurement, in batches.
-const BATCHES: u32 = 10;
+const BATCHES_PER_MEASUREMENT: u32 = 10;
 /// The time that the cluster needs to elect its leaders and become idle.
 const SETTLING_TIME: Duration = Duration::from_secs(3);
 /// The workloads, with their share of cross-shard transfers in parts per million.
@@ -38,23 +38,23 @@ async fn send_load(
 ) -> Result<Duration, String> {
     let (started, mut clients) = (Instant::now(), JoinSet::new());
     for (shard, shard_index) in (1..).zip(0..cluster.accounts.len()) {
-        let (gateway, accounts) = (cluster.leader_of(shard)?, cluster.accounts.clone());
+        let (gateway, accounts) = (cluster.leader_gateway(shard)?, cluster.accounts.clone());
         let first = started + BATCH_INTERVAL / 100 * u32::try_from(rng.below(100)).unwrap_or(0);
         let mut payer = ShardPayer { gateway, accounts, shard_index, rng: Rng::new(rng.next_u64(), "payer") };
         clients.spawn(async move {
-            for batch in 0..BATCHES {
+            for batch in 0..BATCHES_PER_MEASUREMENT {
                 tokio::time::sleep_until(first + BATCH_INTERVAL * batch).await;
-                payer.pay(BATCH_TRANSFERS.into(), cross_shard_ppm).await?;
+                payer.submit_payment_batch(BATCH_TRANSFERS.into(), cross_shard_ppm).await?;
             }
             Ok::<(), String>(())
         });
     }
     clients.join_all().await.into_iter().collect::<Result<(), String>>()?;
-    tokio::time::sleep_until(started + BATCH_INTERVAL * BATCHES).await;
+    tokio::time::sleep_until(started + BATCH_INTERVAL * BATCHES_PER_MEASUREMENT).await;
     Ok(started.elapsed())
 }
 
-async fn measure(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
+async fn measure_peer_traffic(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
     let cluster = PaymentCluster::start(seed, (nodes, shards), PASSIVE_BALANCER).await?;
     let (network, mut rng) = (&cluster.simulated.network, Rng::new(seed, "load"));
     tokio::time::sleep(SETTLING_TIME).await;
@@ -66,7 +66,7 @@ async fn measure(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
     );
     println!("idle, all nodes: {:.0} messages and {:.0} bytes a second", idle[0], idle[1]);
     println!("{:<18} {:>17} {:>14}", "workload", "messages/transfer", "bytes/transfer");
-    let transfers = f64::from(shards) * f64::from(BATCHES * BATCH_TRANSFERS);
+    let transfers = f64::from(shards) * f64::from(BATCHES_PER_MEASUREMENT * BATCH_TRANSFERS);
     for (name, cross_shard_ppm) in WORKLOADS {
         let elapsed = send_load(&cluster, &mut rng, cross_shard_ppm).await?;
         let sent = total_messages_and_bytes(&network.take_traffic());
@@ -79,5 +79,5 @@ async fn measure(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
 
 /// Prints the traffic per transfer of a cluster with this many nodes and shards.
 pub fn run(seed: u64, nodes: u64, shards: u32) -> ExitCode {
-    run_scenario(measure(seed, nodes, shards))
+    run_scenario(measure_peer_traffic(seed, nodes, shards))
 }

@@ -4,10 +4,10 @@
 //! Simulated time advances, but the node clocks are frozen at the script's time, so every response has the
 //! same timestamp as in the other implementations.
 
-use crate::clients::status_of;
+use crate::clients::decode_transfer_status;
 use crate::rng::Rng;
 use crate::sim_cluster::{SimCluster, SimHost};
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, replies, wire};
 use fen_book::loan::command::LoanCommand;
@@ -21,7 +21,7 @@ use fen_cluster::gateway::Gateway;
 use fen_cluster::shard::ShardMachine;
 use fen_raft::GroupId;
 use fen_script::Subject;
-use fen_script::golden::{self, Blessing};
+use fen_script::golden::{self, MismatchAction};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use tokio::runtime::Runtime;
 use tonic::{Code, Request, Response, Status};
 
 /// The only shard.
-const SHARD: GroupId = GroupId(1);
+const ONLY_SHARD: GroupId = GroupId(1);
 
 /// Scripts for which a cluster legitimately responds differently, with the reason.
 const SKIPPED_SCRIPTS: &[(&str, &str)] = &[
@@ -59,7 +59,7 @@ impl ClusterSubject {
         let runtime = runtime.expect("building the runtime cannot fail");
         let simulated = runtime.block_on(async {
             let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
-            let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, Trace::start(false));
+            let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, RunTrace::start(false));
             sim_cluster.hosts.iter().for_each(|host| host.clock.freeze_at(start.get()));
             sim_cluster.bootstrap().await;
             sim_cluster
@@ -77,7 +77,7 @@ impl ClusterSubject {
         let Self { runtime, simulated, rng, .. } = self;
         runtime.block_on(async {
             loop {
-                let endpoint = simulated.endpoint(rng.index(simulated.hosts.len()));
+                let endpoint = simulated.client_endpoint(rng.random_index(simulated.hosts.len()));
                 if let Some(endpoint) = endpoint {
                     match call(endpoint.gateway).await {
                         Ok(response) => return response.into_inner(),
@@ -107,7 +107,7 @@ impl ClusterSubject {
                 let mut proposers = simulated
                     .hosts
                     .iter()
-                    .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(SHARD));
+                    .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(ONLY_SHARD));
                 let leader = proposers.find(|proposer| proposer.group().status().is_leader);
                 if let Some(leader) = leader
                     && let Ok(value) = leader.group().read_local(query.clone()).await
@@ -221,12 +221,12 @@ impl Subject for ClusterSubject {
             } else if rng.chance(300_000) {
                 let is_leader = |host: &SimHost| {
                     let running = host.running.as_ref();
-                    let proposer = running.and_then(|(node, _)| node.context().router.proposer(SHARD));
+                    let proposer = running.and_then(|(node, _)| node.context().router.proposer(ONLY_SHARD));
                     proposer.is_some_and(|proposer| proposer.group().status().is_leader)
                 };
                 let Some(leader) = simulated.hosts.iter().position(is_leader) else { return };
                 simulated.stop(leader, rng.chance(500_000)).await;
-                simulated.trace.cover(LEADER_KILLED_MARK);
+                simulated.trace.record_coverage(LEADER_KILLED_MARK);
                 *down = Some(leader);
             }
         });
@@ -248,7 +248,7 @@ impl Subject for ClusterSubject {
                     self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(events));
                 let outcome = |result: records::PackedResult| Outcome {
                     timestamp: result.timestamp,
-                    status: status_of(result).expect(VALID_RESPONSE),
+                    status: decode_transfer_status(result).expect(VALID_RESPONSE),
                 };
                 Reply::Transfers(results.into_iter().map(outcome).collect())
             }
@@ -292,7 +292,7 @@ impl Subject for ClusterSubject {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_transfers(&gateway, Request::new(message)).await }
         });
-        transfers(&reply)
+        decode_found_transfers(&reply)
     }
 
     fn position(&mut self, id: AccountId) -> Option<Position> {
@@ -307,7 +307,7 @@ impl Subject for ClusterSubject {
         let reply = self.call_with_retry(|gateway| async move {
             gateway.get_account_transfers(Request::new(records::account_filter_message(filter))).await
         });
-        transfers(&reply).into_iter().flatten().collect()
+        decode_found_transfers(&reply).into_iter().flatten().collect()
     }
 
     fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
@@ -333,7 +333,7 @@ impl Subject for ClusterSubject {
         let reply = self.call_with_retry(|gateway| async move {
             Ledger::query_transfers(&gateway, Request::new(records::query_filter_message(filter))).await
         });
-        transfers(&reply).into_iter().flatten().collect()
+        decode_found_transfers(&reply).into_iter().flatten().collect()
     }
 
     fn loan(&mut self, id: u128) -> Option<LoanView> {
@@ -352,7 +352,7 @@ impl Subject for ClusterSubject {
     }
 }
 
-fn transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
+fn decode_found_transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
     let transfer = |found: &wire::FoundTransfer| {
         found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE))
     };
@@ -361,8 +361,8 @@ fn transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
 
 /// Runs every script and prints the failures.
 pub fn run(seed: u64) -> ExitCode {
-    let scripts = golden::all().and_then(|mut all| {
-        golden::loans().map(|loans| {
+    let scripts = golden::transfer_script_paths().and_then(|mut all| {
+        golden::loan_script_paths().map(|loans| {
             all.extend(loans);
             all
         })
@@ -388,7 +388,7 @@ pub fn run(seed: u64) -> ExitCode {
             trace = Some(cluster.simulated.trace.clone());
             Box::new(cluster) as Box<dyn Subject>
         };
-        if let Err(error) = golden::script(path, Blessing::Check, open) {
+        if let Err(error) = golden::run_script(path, MismatchAction::Check, open) {
             println!("seed {seed}: {error}");
             failed += 1;
         }

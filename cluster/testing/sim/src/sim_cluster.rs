@@ -4,7 +4,7 @@
 use crate::disk::DiskSession;
 use crate::log_recorder::LogRecorder;
 use crate::rng::Rng;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use crate::wire::SimNetwork;
 use fen_book::BusinessDate;
 use fen_cluster::clock::ProposalClock;
@@ -14,7 +14,7 @@ use fen_cluster::{
     ArchiveConfig, ClientListener, Config, Node, NodeEnvironment, NodeResourceLimits, SecurityConfig,
     TimingConfig,
 };
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::{Executor, LatencyModel};
 use fen_store::disk::{Disk, MemoryDisk};
 use std::net::SocketAddr;
@@ -111,7 +111,11 @@ impl LatencyModel for NodeLatency {
         }
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
         // Most jobs are fast; a few take up to the maximum.
-        if rng.chance(100_000) { rng.delay(0, delay_max) } else { rng.delay(0, delay_max / 20) }
+        if rng.chance(100_000) {
+            rng.random_duration(0, delay_max)
+        } else {
+            rng.random_duration(0, delay_max / 20)
+        }
     }
 }
 
@@ -132,7 +136,7 @@ pub struct SimHost {
     /// Whether silent corruption was injected into its disk, so that declining to start is correct.
     pub disk_corrupted: bool,
     /// The installed release.
-    pub release: Release,
+    pub release: ReleaseVersions,
     /// An image of the disk, and the node's start count when it was taken.
     pub image: Option<(MemoryDisk, u64)>,
     /// The number of times the node was started.
@@ -144,7 +148,7 @@ pub struct SimCluster {
     /// The network.
     pub network: SimNetwork,
     /// The trace of the run.
-    pub trace: Trace,
+    pub trace: RunTrace,
     /// The record of the shards' log entries.
     pub log_record: Arc<LogRecorder>,
     /// All hosts.
@@ -196,14 +200,14 @@ pub struct ClientEndpoint {
 }
 
 /// Returns a node's peer address.
-pub fn address(id: u64) -> SocketAddr {
+pub fn node_peer_address(id: u64) -> SocketAddr {
     let port = 7_000 + u16::try_from(id).expect("a simulated cluster has few nodes");
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
 impl SimCluster {
     /// Creates the hosts without starting any node.
-    pub fn build(seed: u64, nodes: u64, shards: u32, limits: NodeResourceLimits, trace: Trace) -> Self {
+    pub fn build(seed: u64, nodes: u64, shards: u32, limits: NodeResourceLimits, trace: RunTrace) -> Self {
         let network = SimNetwork::new(seed, trace.clone());
         let log_record = Arc::new(LogRecorder::new(trace.clone()));
         let mut sim_cluster = Self {
@@ -233,7 +237,7 @@ impl SimCluster {
     /// Adds a host for a node with the next id, and returns its index.
     pub fn add_host(&mut self) -> usize {
         let (seed, id) = (self.seed, self.hosts.len() as u64 + 1);
-        let has_next_release = self.hosts.iter().any(|host| host.release == Release::NEXT);
+        let has_next_release = self.hosts.iter().any(|host| host.release == ReleaseVersions::NEXT_RELEASE);
         self.hosts.push(SimHost {
             id,
             disk: MemoryDisk::new(),
@@ -251,7 +255,7 @@ impl SimCluster {
             running: None,
             lost: None,
             disk_corrupted: false,
-            release: if has_next_release { Release::NEXT } else { Release::CURRENT },
+            release: if has_next_release { ReleaseVersions::NEXT_RELEASE } else { ReleaseVersions::CURRENT },
             image: None,
             starts: 0,
         });
@@ -265,8 +269,8 @@ impl SimCluster {
         }
         let nodes = self.hosts.iter().map(|host| fen_api::wire::Node {
             id: host.id,
-            peer_address: address(host.id).to_string(),
-            client_address: address(host.id).to_string(),
+            peer_address: node_peer_address(host.id).to_string(),
+            client_address: node_peer_address(host.id).to_string(),
         });
         let request = fen_api::wire::InitRequest {
             nodes: nodes.collect(),
@@ -285,14 +289,15 @@ impl SimCluster {
     }
 
     /// Returns a node's configuration.
-    pub fn config(&self, index: usize) -> Config {
-        let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(Path::new("archive")) };
+    pub fn node_config(&self, index: usize) -> Config {
+        let archive =
+            ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(Path::new("archive")) };
         Config {
             cluster: self.cluster_id.clone(),
             node: self.hosts[index].id,
             data: PathBuf::new(),
-            peer_address: address(self.hosts[index].id),
-            client_address: address(self.hosts[index].id),
+            peer_address: node_peer_address(self.hosts[index].id),
+            client_address: node_peer_address(self.hosts[index].id),
             watch_address: None,
             security: SecurityConfig { plaintext: true, ..SecurityConfig::default() },
             limits: self.limits.clone(),
@@ -308,7 +313,7 @@ impl SimCluster {
 
     /// Starts a stopped node, which may fail to start.
     pub async fn start(&mut self, index: usize) {
-        let config = self.config(index);
+        let config = self.node_config(index);
         let (network, trace) = (self.network.clone(), self.trace.clone());
         let host = &mut self.hosts[index];
         if host.running.is_some() || host.lost.is_some() {
@@ -317,14 +322,14 @@ impl SimCluster {
         host.starts += 1;
         self.last_start = Instant::now();
         let id = host.id;
-        network.on_restart(id);
+        network.reset_stale_connections(id);
         let network_handle = network.clone();
         let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
-            network_handle.disconnect(id, false);
+            network_handle.disconnect_node(id, false);
         });
         let environment = NodeEnvironment {
             disk: Arc::new(disk_session.clone()),
-            wire: network.wire(id),
+            wire: network.transport_for_node(id),
             executor: Executor::Tasks(host.latency.clone()),
             clock: host.clock.clone(),
             listener: ClientListener::InProcess,
@@ -334,7 +339,7 @@ impl SimCluster {
             observer: Some(self.log_record.clone()),
             release: host.release,
         };
-        match Node::start_in(environment, config).await {
+        match Node::start_in_environment(environment, config).await {
             Ok(node) => {
                 trace.log(&format!("node {id} started"));
                 host.running = Some((node, disk_session));
@@ -344,7 +349,7 @@ impl SimCluster {
             Err(fault) => {
                 disk_session.end();
                 if host.disk_corrupted {
-                    trace.cover("node stopped on silent disk corruption");
+                    trace.record_coverage("node stopped on silent disk corruption");
                     trace.log(&format!("node {id} is abandoned: {fault}"));
                     host.lost = Some(fault.to_string());
                 } else {
@@ -361,10 +366,10 @@ impl SimCluster {
         let Some((node, disk_session)) = host.running.take() else { return };
         disk_session.end();
         if power_loss {
-            host.disk.crash(seed);
+            host.disk.simulate_power_loss(seed);
         } else {
-            self.network.disconnect(host.id, true);
-            host.disk.kill();
+            self.network.disconnect_node(host.id, true);
+            host.disk.simulate_process_kill();
         }
         // The rest of the node shuts down in the background. It can no longer reach the disk or the network.
         tokio::spawn(node.stop());
@@ -372,7 +377,7 @@ impl SimCluster {
     }
 
     /// Returns a node's client endpoint, if the node is running.
-    pub fn endpoint(&self, index: usize) -> Option<ClientEndpoint> {
+    pub fn client_endpoint(&self, index: usize) -> Option<ClientEndpoint> {
         let (node, disk_session) = self.hosts[index].running.as_ref()?;
         Some(ClientEndpoint { gateway: node.gateway().clone(), disk_session: disk_session.clone() })
     }

@@ -11,12 +11,12 @@
 mod checks;
 pub mod recovery;
 
-use crate::clients::{ClientContext, History, SimClient};
+use crate::clients::{ClientContext, ClientHistory, SimClient};
 use crate::marks;
 use crate::rng::Rng;
 use crate::run::{RunOutcome, accounts_by_shard};
 use crate::sim_cluster::{SimCluster, SiteArchives};
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use crate::wire::NetworkConditions;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
@@ -40,14 +40,15 @@ const QUIET_PERIOD: Duration = Duration::from_secs(15);
 const CLOCK_TOLERANCE_MS: u64 = 10;
 /// Slower timing than in other simulations, so that two sites with several groups each generate little idle
 /// traffic and many seeds can run.
-const TIMING: TimingConfig = TimingConfig { heartbeat_ms: 100, election_ms_min: 300, election_ms_max: 600 };
-const NODES: usize = 3;
+const SLOW_RAFT_TIMING: TimingConfig =
+    TimingConfig { heartbeat_ms: 100, election_ms_min: 300, election_ms_max: 600 };
+const NODES_PER_SITE: usize = 3;
 const STANDBY_SITE: &str = "north";
 
 struct TwoSiteRun {
     seed: u64,
     rng: Rng,
-    trace: Trace,
+    trace: RunTrace,
     /// The primary site, followed by the standby once it exists.
     sites: Vec<SimCluster>,
     client_context: ClientContext,
@@ -93,7 +94,7 @@ fn copy_file(from: &MemoryDisk, path: &Path, to: &MemoryDisk) {
         return;
     }
     to.create_dir(path.parent().unwrap_or(Path::new(""))).expect("the copy's disk has no injected faults");
-    log_archive::put(to, path, &bytes, 1).expect("the copy's disk has no injected faults");
+    log_archive::write_file_atomically(to, path, &bytes, 1).expect("the copy's disk has no injected faults");
 }
 
 /// Loads a real directory into an in-memory disk.
@@ -115,21 +116,21 @@ fn import_directory(from: &Path, into: &MemoryDisk, directory: &Path) -> io::Res
 }
 
 impl TwoSiteRun {
-    async fn bootstrap(seed: u64, trace: Trace) -> Self {
+    async fn bootstrap(seed: u64, trace: RunTrace) -> Self {
         let mut rng = Rng::new(seed, "two sites");
-        let retained_entries = [1, 10, 1_000][rng.index(3)];
+        let retained_entries = [1, 10, 1_000][rng.random_index(3)];
         let limits =
             NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: retained_entries };
         let shards = u32::try_from(rng.between(2, 4)).unwrap_or(2);
         let (archive, copy) = (MemoryDisk::new(), MemoryDisk::new());
-        let mut primary = SimCluster::build(seed, NODES as u64, shards, limits, trace.clone());
+        let mut primary = SimCluster::build(seed, NODES_PER_SITE as u64, shards, limits, trace.clone());
         primary.archives = SiteArchives { own: Some(archive.clone()), followed: None };
-        primary.timing = TIMING;
+        primary.timing = SLOW_RAFT_TIMING;
         primary.bootstrap().await;
-        let endpoints = (0..NODES).map(|index| primary.endpoint(index)).collect();
+        let endpoints = (0..NODES_PER_SITE).map(|index| primary.client_endpoint(index)).collect();
         let client_context = ClientContext {
             endpoints: Arc::new(Mutex::new(endpoints)),
-            history: Arc::new(Mutex::new(History::default())),
+            history: Arc::new(Mutex::new(ClientHistory::default())),
             accounts_by_shard: Arc::new(accounts_by_shard(&primary)),
             trace: trace.clone(),
         };
@@ -185,7 +186,7 @@ impl TwoSiteRun {
                 Ok(()) => break,
                 Err(fault) => self.trace.log(&format!("retrying the backup: {fault}")),
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
     }
 
@@ -197,12 +198,15 @@ impl TwoSiteRun {
     ) -> Result<SimCluster, String> {
         let primary = &self.sites[0];
         let (limits, shards, trace) = (primary.limits.clone(), primary.shards, self.trace.clone());
-        let mut standby_site = SimCluster::build(!self.seed, NODES as u64, shards, limits, trace);
+        let mut standby_site = SimCluster::build(!self.seed, NODES_PER_SITE as u64, shards, limits, trace);
         "beef".clone_into(&mut standby_site.cluster_id);
         standby_site.archives = SiteArchives { own: None, followed: Some(self.copy.clone()) };
-        standby_site.timing = TIMING;
-        let configs: Vec<Config> = (0..NODES)
-            .map(|index| Config { data: directory.join(index.to_string()), ..standby_site.config(index) })
+        standby_site.timing = SLOW_RAFT_TIMING;
+        let configs: Vec<Config> = (0..NODES_PER_SITE)
+            .map(|index| Config {
+                data: directory.join(index.to_string()),
+                ..standby_site.node_config(index)
+            })
             .collect();
         restore(&directory.join("backup"), &configs).map_err(|fault| fault.to_string())?;
         let primary_uptime_ms = i64::try_from(self.now_ms()).unwrap_or(0);
@@ -216,7 +220,7 @@ impl TwoSiteRun {
     }
 
     async fn start_site(&mut self, mut site: SimCluster) {
-        for index in 0..NODES {
+        for index in 0..NODES_PER_SITE {
             site.start(index).await;
         }
         self.sites.push(site);
@@ -231,16 +235,16 @@ impl TwoSiteRun {
         if Instant::now() < self.link_down_until {
             return;
         }
-        self.link_down_until = Instant::now() + self.rng.delay(200, 1_000);
+        self.link_down_until = Instant::now() + self.rng.random_duration(200, 1_000);
         let mut paths = Vec::new();
         collect_files(&self.archive, Path::new(""), &mut paths);
         let count = if self.loses_files && self.rng.chance(300_000) {
-            self.rng.index(paths.len() + 1)
+            self.rng.random_index(paths.len() + 1)
         } else {
             paths.len()
         };
         for _file in 0..count {
-            let path = paths.swap_remove(self.rng.index(paths.len()));
+            let path = paths.swap_remove(self.rng.random_index(paths.len()));
             copy_file(&self.archive, &path, &self.copy);
         }
     }
@@ -260,7 +264,7 @@ impl TwoSiteRun {
     }
 
     /// Runs one round of process supervision and archive copying.
-    async fn supervise(&mut self) {
+    async fn run_supervision_round(&mut self) {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         self.copy_archive();
         if let Some(standby) = self.standby_status().and_then(|status| status.standby) {
@@ -270,7 +274,7 @@ impl TwoSiteRun {
         }
         let now = Instant::now();
         for site in 0..self.sites.len() {
-            for index in 0..NODES {
+            for index in 0..NODES_PER_SITE {
                 let Some((node, disk_session)) = &self.sites[site].hosts[index].running else { continue };
                 let has_failed =
                     tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await.is_ok();
@@ -296,7 +300,7 @@ impl TwoSiteRun {
     async fn supervise_for(&mut self, duration: Duration) {
         let deadline = Instant::now() + duration;
         while Instant::now() < deadline && !self.trace.has_failed() {
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
     }
 
@@ -304,7 +308,7 @@ impl TwoSiteRun {
     fn update_client_endpoints(&self) {
         let mut endpoints = self.client_context.endpoints.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(serving) = self.sites.iter().find(|site| !site.is_lost) {
-            *endpoints = (0..NODES).map(|index| serving.endpoint(index)).collect();
+            *endpoints = (0..NODES_PER_SITE).map(|index| serving.client_endpoint(index)).collect();
         }
     }
 
@@ -316,17 +320,18 @@ impl TwoSiteRun {
 
     /// Injects one fault.
     async fn inject_fault(&mut self) {
-        let (site, index) = (self.rng.index(self.sites.len()), self.rng.index(NODES));
+        let (site, index) = (self.rng.random_index(self.sites.len()), self.rng.random_index(NODES_PER_SITE));
         let duration_ms = self.rng.between(100, 5_000);
         match self.rng.below(6) {
             0..=2 => {
-                self.trace.fault("Power", &format!("site {site}, node {}, for {duration_ms} ms", index + 1));
+                self.trace
+                    .record_fault("Power", &format!("site {site}, node {}, for {duration_ms} ms", index + 1));
                 if self.sites[site].hosts[index].running.is_some() {
                     self.stop(site, index, duration_ms).await;
                 }
             }
             3 => {
-                self.trace.fault("Storm", &format!("site {site}, for {duration_ms} ms"));
+                self.trace.record_fault("Storm", &format!("site {site}, for {duration_ms} ms"));
                 let delay_ms_max = self.rng.between(5, 200);
                 let breaks = self.rng.below(20_000);
                 self.sites[site].network.set_conditions(NetworkConditions {
@@ -337,21 +342,21 @@ impl TwoSiteRun {
                 self.network_heals_at = Some(Instant::now() + Duration::from_millis(duration_ms));
             }
             4 => {
-                self.trace.fault("Line", &format!("down for {} ms", 3 * duration_ms));
+                self.trace.record_fault("Line", &format!("down for {} ms", 3 * duration_ms));
                 self.link_down_until = Instant::now() + Duration::from_millis(3 * duration_ms);
             }
             _image => {
                 let host = &mut self.sites[site].hosts[index];
-                host.image = Some((host.disk.image(), host.starts));
+                host.image = Some((host.disk.durable_copy(), host.starts));
             }
         }
     }
 
     async fn inject_faults(&mut self) {
-        let deadline = Instant::now() + self.rng.delay(3_000, 30_000);
+        let deadline = Instant::now() + self.rng.random_duration(3_000, 30_000);
         while Instant::now() < deadline && !self.trace.has_failed() {
             self.inject_fault().await;
-            let pause = self.rng.delay(100, 4_000);
+            let pause = self.rng.random_duration(100, 4_000);
             self.supervise_for(pause).await;
         }
     }
@@ -359,9 +364,9 @@ impl TwoSiteRun {
     /// Restores a standby machine from its disk image. Either its peers reject it, or the image is missing
     /// nothing.
     async fn restore_image(&mut self) {
-        let index = self.rng.index(NODES);
+        let index = self.rng.random_index(NODES_PER_SITE);
         let Some((image, _)) = self.sites[1].hosts[index].image.take() else { return };
-        self.trace.fault("OldDisk", &format!("standby node {}", index + 1));
+        self.trace.record_fault("OldDisk", &format!("standby node {}", index + 1));
         self.sites[1].stop(index, true).await;
         self.sites[1].hosts[index].disk = image;
         self.sites[1].start(index).await;
@@ -372,7 +377,7 @@ impl TwoSiteRun {
             None => true,
         };
         if is_rejected {
-            self.trace.cover("standby node with a stale disk rejected");
+            self.trace.record_coverage("standby node with a stale disk rejected");
             self.sites[1].stop(index, true).await;
             self.sites[1].hosts[index].lost = Some("its disk is a stale copy".to_owned());
         }
@@ -380,11 +385,11 @@ impl TwoSiteRun {
 
     /// Loses the primary site and fails over. Two of the standby's three nodes are sufficient.
     async fn fail_over(&mut self) -> Result<wire::TakeoverStatus, String> {
-        self.trace.fault("SiteLost", &format!("recovery point at {} ms", self.recovery_point_ms));
+        self.trace.record_fault("SiteLost", &format!("recovery point at {} ms", self.recovery_point_ms));
         let lost_at = Instant::now();
         self.sites[0].is_lost = true;
         self.pending_restarts.retain(|(_, site, _)| *site != 0);
-        for index in 0..NODES {
+        for index in 0..NODES_PER_SITE {
             self.sites[0].stop(index, true).await;
         }
         self.link_down_until = Instant::now() + Duration::from_hours(1);
@@ -396,7 +401,7 @@ impl TwoSiteRun {
             }
             // The operator follows the runbook: the missing files were lost with the site.
             if !accept_data_loss && self.standby_reports_data_loss() {
-                self.trace.cover("a promotion had to accept data loss");
+                self.trace.record_coverage("a promotion had to accept data loss");
                 (is_promotion_requested, accept_data_loss) = (false, true);
             }
             if let Some(endpoint) =
@@ -412,31 +417,31 @@ impl TwoSiteRun {
                     self.standby_status().and_then(|status| status.standby).map(|standby| standby.fault);
                 break Err(format!("the standby did not take over within a minute: {fault:?}"));
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
     }
 
     async fn wait_until_served(&mut self, lost_at: Instant) -> Result<(), String> {
         let since = self.now_ms();
-        let is_served = |history: &History| {
+        let is_served = |history: &ClientHistory| {
             history.transfers.iter().any(|order| order.response.is_some_and(|(at, _)| at > since))
         };
         while !is_served(&self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner)) {
             if lost_at.elapsed() > FAILOVER_TIMEOUT {
                 return Err("customers were not served within a minute".to_owned());
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         Ok(())
     }
 }
 
-async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
+async fn run_scenario(seed: u64, trace: &RunTrace) -> Result<u64, String> {
     let mut sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
     let clients = 1..=sim.rng.between(2, 6);
     let client = |number| SimClient::new(seed, number, sim.client_context.clone());
     let clients: Vec<_> = clients.map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
-    let pause = sim.rng.delay(100, 8_000);
+    let pause = sim.rng.random_duration(100, 8_000);
     sim.supervise_for(pause).await;
     sim.start_standby().await?;
     sim.inject_faults().await;
@@ -458,13 +463,13 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
     if failover.is_fence_confirmed {
         return Err("the takeover reports a confirmed fence, but the first site was down".to_owned());
     }
-    sim.trace.cover("standby site promoted");
-    let pause = sim.rng.delay(1_000, 8_000);
+    sim.trace.record_coverage("standby site promoted");
+    let pause = sim.rng.random_duration(1_000, 8_000);
     sim.supervise_for(pause).await;
     clients.iter().for_each(tokio::task::JoinHandle::abort);
     let missing = sim.check_second_site().await?;
     if !missing.is_empty() {
-        sim.trace.cover("payments were lost with a site");
+        sim.trace.record_coverage("payments were lost with a site");
     }
     sim.restart_first_site(&failover.feed, &missing).await?;
     let history = sim.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
@@ -473,21 +478,21 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
 
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
-    simulate(seed, verbose, async |trace| run_scenario(seed, trace).await)
+    simulate_scenario(seed, verbose, async |trace| run_scenario(seed, trace).await)
 }
 
-fn simulate(
+fn simulate_scenario(
     seed: u64,
     verbose: bool,
-    scenario: impl AsyncFnOnce(&Trace) -> Result<u64, String>,
+    scenario: impl AsyncFnOnce(&RunTrace) -> Result<u64, String>,
 ) -> RunOutcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("building the runtime cannot fail");
     runtime.block_on(async {
-        let trace = Trace::start(verbose);
+        let trace = RunTrace::start(verbose);
         let result = scenario(&trace).await;
         if let Err(reason) = &result {
-            trace.fail(reason);
+            trace.record_failure(reason);
         }
         let virtual_ms = trace.elapsed_ms();
         let (failure, hash, faults, mut marks) = trace.summary();

@@ -1,14 +1,14 @@
 //! The trace of one run: a line per notable event, a hash of all events, and named fault and coverage
 //! counters.
 
-use crate::rng::mix;
+use crate::rng::splitmix64;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 /// The trace of one run. Clones share the same state.
 #[derive(Clone)]
-pub struct Trace {
+pub struct RunTrace {
     started: Instant,
     state: Arc<Mutex<TraceState>>,
     verbose: bool,
@@ -22,7 +22,7 @@ struct TraceState {
     failures: Vec<String>,
 }
 
-impl Trace {
+impl RunTrace {
     /// Starts a trace now. If `verbose` is set, each line is printed as it is recorded.
     pub fn start(verbose: bool) -> Self {
         Self { started: Instant::now(), state: Arc::default(), verbose }
@@ -38,33 +38,33 @@ impl Trace {
     }
 
     /// Mixes a value into the hash without logging a line.
-    pub fn mix(&self, number: u64) {
+    pub fn mix_into_hash(&self, number: u64) {
         let now = self.elapsed_ms();
         let mut state = self.lock_state();
-        state.hash = mix(state.hash ^ mix(number ^ now.rotate_left(40)));
+        state.hash = splitmix64(state.hash ^ splitmix64(number ^ now.rotate_left(40)));
     }
 
     /// Logs a line.
     pub fn log(&self, message: &str) {
-        self.mix(u64::from(crc32c::crc32c(message.as_bytes())));
+        self.mix_into_hash(u64::from(crc32c::crc32c(message.as_bytes())));
         if self.verbose {
             println!("{:>9.3} s  {message}", self.started.elapsed().as_secs_f64());
         }
     }
 
     /// Records an injected fault.
-    pub fn fault(&self, kind: &str, message: &str) {
+    pub fn record_fault(&self, kind: &str, message: &str) {
         *self.lock_state().faults.entry(kind.to_owned()).or_default() += 1;
         self.log(&format!("FAULT {kind}: {message}"));
     }
 
     /// Records that a rare condition was covered.
-    pub fn cover(&self, name: &str) {
+    pub fn record_coverage(&self, name: &str) {
         *self.lock_state().coverage.entry(name.to_owned()).or_default() += 1;
     }
 
     /// Records an oracle failure.
-    pub fn fail(&self, message: &str) {
+    pub fn record_failure(&self, message: &str) {
         self.log(&format!("VIOLATION {message}"));
         self.lock_state().failures.push(message.to_owned());
     }

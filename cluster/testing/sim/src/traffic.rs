@@ -23,7 +23,7 @@ pub(crate) struct FrameCounter {
 
 impl FrameCounter {
     /// Adds the next bytes of the stream to `traffic`.
-    pub(crate) fn count(&mut self, mut chunk: &[u8], traffic: &mut PeerTraffic) {
+    pub(crate) fn count_chunk(&mut self, mut chunk: &[u8], traffic: &mut PeerTraffic) {
         traffic.bytes += chunk.len() as u64;
         while !chunk.is_empty() {
             let skipped = self.body_bytes_left.min(chunk.len());

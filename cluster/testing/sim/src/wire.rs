@@ -6,7 +6,7 @@
 //! restarts. Corrupted bytes are delivered as they are: the framing layer must detect them.
 
 use crate::rng::Rng;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use crate::traffic::{FrameCounter, PeerTraffic};
 use bytes::{Buf, Bytes};
 use fen_net::{Acceptor, BoxedStream, Transport, TransportFuture};
@@ -49,7 +49,7 @@ impl NetworkConditions {
 #[derive(Clone)]
 pub struct SimNetwork {
     state: Arc<Mutex<NetworkState>>,
-    trace: Trace,
+    trace: RunTrace,
 }
 
 struct NetworkState {
@@ -58,13 +58,13 @@ struct NetworkState {
     listeners: BTreeMap<SocketAddr, (u64, mpsc::UnboundedSender<BoxedStream>)>,
     /// The number of active blocks on each directed route.
     blocked: BTreeMap<(u64, u64), u64>,
-    connections: Vec<Weak<Mutex<Connection>>>,
+    connections: Vec<Weak<Mutex<SimConnection>>>,
     /// The traffic that each node has sent.
     sent: BTreeMap<u64, PeerTraffic>,
 }
 
 /// Both directions between endpoints 0 and 1.
-struct Connection {
+struct SimConnection {
     nodes: [u64; 2],
     directions: [PipeDirection; 2],
     /// Endpoints that have vanished without notifying the peer.
@@ -84,21 +84,21 @@ struct PipeDirection {
     writer: Option<Waker>,
 }
 
-impl Connection {
-    fn wake(&mut self) {
+impl SimConnection {
+    fn wake_both_directions(&mut self) {
         for direction in &mut self.directions {
             direction.reader.take().into_iter().chain(direction.writer.take()).for_each(Waker::wake);
         }
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl SimNetwork {
     /// Creates a network with no nodes.
-    pub fn new(seed: u64, trace: Trace) -> Self {
+    pub fn new(seed: u64, trace: RunTrace) -> Self {
         let state = NetworkState {
             rng: Rng::new(seed, "network"),
             conditions: NetworkConditions::HEALTHY,
@@ -111,99 +111,99 @@ impl SimNetwork {
     }
 
     /// Returns one node's interface to the network.
-    pub fn wire(&self, node: u64) -> Arc<dyn Transport> {
+    pub fn transport_for_node(&self, node: u64) -> Arc<dyn Transport> {
         Arc::new(NodeTransport { network: self.clone(), node })
     }
 
     /// Returns the traffic that each node has sent since the last call.
     pub fn take_traffic(&self) -> BTreeMap<u64, PeerTraffic> {
-        std::mem::take(&mut lock(&self.state).sent)
+        std::mem::take(&mut lock_ignoring_poison(&self.state).sent)
     }
 
     /// Changes the network conditions.
     pub fn set_conditions(&self, conditions: NetworkConditions) {
-        lock(&self.state).conditions = conditions;
+        lock_ignoring_poison(&self.state).conditions = conditions;
     }
 
     /// Blocks each of the given directed routes.
-    pub fn block(&self, routes: &[(u64, u64)]) {
-        let mut state = lock(&self.state);
+    pub fn block_routes(&self, routes: &[(u64, u64)]) {
+        let mut state = lock_ignoring_poison(&self.state);
         for route in routes {
             *state.blocked.entry(*route).or_default() += 1;
         }
     }
 
     /// Removes one [block](Self::block) from each route. Overlapping blocks stay in effect.
-    pub fn unblock(&self, routes: &[(u64, u64)]) {
-        let mut state = lock(&self.state);
+    pub fn unblock_routes(&self, routes: &[(u64, u64)]) {
+        let mut state = lock_ignoring_poison(&self.state);
         for route in routes {
             state.blocked.entry(*route).and_modify(|count| *count -= 1);
         }
         state.blocked.retain(|_, count| *count > 0);
         drop(state);
-        self.wake();
+        self.wake_connections();
     }
 
     /// Removes all blocks.
     pub fn unblock_all(&self) {
-        lock(&self.state).blocked.clear();
-        self.wake();
+        lock_ignoring_poison(&self.state).blocked.clear();
+        self.wake_connections();
     }
 
-    fn wake(&self) {
-        for connection in self.connections() {
-            lock(&connection).wake();
+    fn wake_connections(&self) {
+        for connection in self.live_connections() {
+            lock_ignoring_poison(&connection).wake_both_directions();
         }
     }
 
-    fn connections(&self) -> Vec<Arc<Mutex<Connection>>> {
-        let mut state = lock(&self.state);
+    fn live_connections(&self) -> Vec<Arc<Mutex<SimConnection>>> {
+        let mut state = lock_ignoring_poison(&self.state);
         state.connections.retain(|connection| connection.strong_count() > 0);
         state.connections.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Disconnects a node: its own endpoints fail immediately. Peers see a reset now or, after a power loss,
     /// when the node restarts.
-    pub fn disconnect(&self, node: u64, sends_reset: bool) {
-        lock(&self.state).listeners.retain(|_, (owner, _)| *owner != node);
-        for connection in self.connections() {
-            let mut connection = lock(&connection);
+    pub fn disconnect_node(&self, node: u64, sends_reset: bool) {
+        lock_ignoring_poison(&self.state).listeners.retain(|_, (owner, _)| *owner != node);
+        for connection in self.live_connections() {
+            let mut connection = lock_ignoring_poison(&connection);
             for end in 0..2 {
                 if connection.nodes[end] == node {
                     connection.vanished[end] = true;
                     connection.reset |= sends_reset;
                 }
             }
-            connection.wake();
+            connection.wake_both_directions();
         }
     }
 
     /// Handles a node's restart by resetting the connections to its previous incarnation.
-    pub fn on_restart(&self, node: u64) {
-        for connection in self.connections() {
-            let mut connection = lock(&connection);
+    pub fn reset_stale_connections(&self, node: u64) {
+        for connection in self.live_connections() {
+            let mut connection = lock_ignoring_poison(&connection);
             if (0..2).any(|end| connection.nodes[end] == node && connection.vanished[end]) {
                 connection.reset = true;
-                connection.wake();
+                connection.wake_both_directions();
             }
         }
     }
 
     fn is_reachable(&self, from: u64, to: u64) -> bool {
-        !lock(&self.state).blocked.contains_key(&(from, to))
+        !lock_ignoring_poison(&self.state).blocked.contains_key(&(from, to))
     }
 
-    fn delay(&self) -> Duration {
-        let mut state = lock(&self.state);
+    fn random_delay(&self) -> Duration {
+        let mut state = lock_ignoring_poison(&self.state);
         let conditions = state.conditions;
-        state.rng.delay(conditions.delay_ms_min, conditions.delay_ms_max)
+        state.rng.random_duration(conditions.delay_ms_min, conditions.delay_ms_max)
     }
 
     fn connect(&self, from: u64, to: SocketAddr) -> io::Result<BoxedStream> {
-        let mut state = lock(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         let (owner, listener_tx) =
             state.listeners.get(&to).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
-        let connection = Arc::new(Mutex::new(Connection {
+        let connection = Arc::new(Mutex::new(SimConnection {
             nodes: [from, owner],
             directions: [PipeDirection::default(), PipeDirection::default()],
             vanished: [false; 2],
@@ -217,19 +217,24 @@ impl SimNetwork {
 
     /// Sends one chunk. Returns its delay and the bytes that will arrive.
     fn send(&self, from: u64, to: u64, chunk: &[u8]) -> Option<(Duration, Bytes)> {
-        self.trace.mix(from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)));
-        let mut state = lock(&self.state);
+        self.trace.mix_into_hash(
+            from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)),
+        );
+        let mut state = lock_ignoring_poison(&self.state);
         let conditions = state.conditions;
         if state.rng.chance(conditions.resets_ppm) {
             return None;
         }
         let mut bytes = chunk.to_vec();
         if state.rng.chance(conditions.corruptions_ppm) {
-            let index = state.rng.index(bytes.len());
+            let index = state.rng.random_index(bytes.len());
             bytes[index] ^= 1 << state.rng.below(8);
-            self.trace.cover("corrupt byte sent");
+            self.trace.record_coverage("corrupt byte sent");
         }
-        Some((state.rng.delay(conditions.delay_ms_min, conditions.delay_ms_max), Bytes::from(bytes)))
+        Some((
+            state.rng.random_duration(conditions.delay_ms_min, conditions.delay_ms_max),
+            Bytes::from(bytes),
+        ))
     }
 }
 
@@ -242,7 +247,7 @@ impl Transport for NodeTransport {
     fn listen(&self, at: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>> {
         Box::pin(async move {
             let (listener_tx, incoming) = mpsc::unbounded_channel();
-            let mut state = lock(&self.network.state);
+            let mut state = lock_ignoring_poison(&self.network.state);
             if state.listeners.contains_key(&at) {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
@@ -255,8 +260,9 @@ impl Transport for NodeTransport {
         Box::pin(async move {
             let to: SocketAddr = to.parse().map_err(|_| io::Error::other("no such host"))?;
             loop {
-                tokio::time::sleep(self.network.delay()).await;
-                let owner = lock(&self.network.state).listeners.get(&to).map(|(owner, _)| *owner);
+                tokio::time::sleep(self.network.random_delay()).await;
+                let owner =
+                    lock_ignoring_poison(&self.network.state).listeners.get(&to).map(|(owner, _)| *owner);
                 let owner = owner.ok_or(io::ErrorKind::ConnectionRefused)?;
                 if self.network.is_reachable(self.node, owner) && self.network.is_reachable(owner, self.node)
                 {
@@ -289,12 +295,12 @@ impl Acceptor for NodeListener {
 /// One endpoint of a connection.
 struct PipeEnd {
     network: SimNetwork,
-    connection: Arc<Mutex<Connection>>,
+    connection: Arc<Mutex<SimConnection>>,
     side: usize,
     due: Option<Pin<Box<Sleep>>>,
 }
 
-impl Connection {
+impl SimConnection {
     fn check_not_reset(&self, end: usize) -> io::Result<()> {
         if self.reset || self.vanished[end] { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
     }
@@ -308,7 +314,7 @@ impl AsyncRead for PipeEnd {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         loop {
-            let mut connection = lock(&this.connection);
+            let mut connection = lock_ignoring_poison(&this.connection);
             connection.check_not_reset(this.side)?;
             let (from, to) = (connection.nodes[1 - this.side], connection.nodes[this.side]);
             let is_stalled = connection.vanished[1 - this.side] || !this.network.is_reachable(from, to);
@@ -347,7 +353,7 @@ impl AsyncRead for PipeEnd {
 
 impl AsyncWrite for PipeEnd {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &[u8]) -> Poll<io::Result<usize>> {
-        let mut connection = lock(&self.connection);
+        let mut connection = lock_ignoring_poison(&self.connection);
         connection.check_not_reset(self.side)?;
         let (from, to) = (connection.nodes[self.side], connection.nodes[1 - self.side]);
         if connection.directions[self.side].bytes >= WINDOW_BYTES {
@@ -357,11 +363,11 @@ impl AsyncWrite for PipeEnd {
         let chunk = &buffer[..buffer.len().min(WINDOW_BYTES)];
         connection.directions[self.side]
             .frames
-            .count(chunk, lock(&self.network.state).sent.entry(from).or_default());
+            .count_chunk(chunk, lock_ignoring_poison(&self.network.state).sent.entry(from).or_default());
         let Some((delay, chunk)) = self.network.send(from, to, chunk) else {
-            self.network.trace.cover("connection broken");
+            self.network.trace.record_coverage("connection broken");
             connection.reset = true;
-            connection.wake();
+            connection.wake_both_directions();
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         };
         let written = chunk.len();
@@ -386,21 +392,21 @@ impl AsyncWrite for PipeEnd {
     }
 }
 
-fn close(connection: &Mutex<Connection>, end: usize) {
-    let mut connection = lock(connection);
+fn close(connection: &Mutex<SimConnection>, end: usize) {
+    let mut connection = lock_ignoring_poison(connection);
     connection.directions[end].closed = true;
-    connection.wake();
+    connection.wake_both_directions();
 }
 
 impl Drop for PipeEnd {
     fn drop(&mut self) {
         close(&self.connection, self.side);
-        let mut connection = lock(&self.connection);
+        let mut connection = lock_ignoring_poison(&self.connection);
         // The writer sees a reset when its peer is gone, unless the peer vanished silently.
         if !connection.vanished[self.side] {
             let unread = !connection.directions[1 - self.side].chunks.is_empty();
             connection.reset |= unread;
-            connection.wake();
+            connection.wake_both_directions();
         }
     }
 }

@@ -33,7 +33,9 @@ impl Connection for Ledger {
             Query::AccountTransfers { filter } => {
                 QueryResponse::AccountTransfers(Ledger::account_transfers(self, &filter)?)
             }
-            Query::Statement { request, after } => QueryResponse::Statement(statement(self, request, after)?),
+            Query::Statement { request, after } => {
+                QueryResponse::Statement(read_statement_page(self, request, after)?)
+            }
             Query::LoanPostings { loan, direction, limit } => {
                 QueryResponse::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
             }
@@ -72,7 +74,8 @@ impl Connection for Ledger {
     }
 
     fn execute_line(&self, line: &str) -> ConnectionResult<String> {
-        let invalid_command = |reason: String| ConnectionError::invalid(format!("invalid command: {reason}"));
+        let invalid_command =
+            |reason: String| ConnectionError::invalid_request(format!("invalid command: {reason}"));
         let json = fen_json::parse(line).map_err(|error| invalid_command(error.to_string()))?;
         let command = fen_json::command::parse_command(&json)
             .map_err(|rejection| invalid_command(format!("{}: {}", rejection.field, rejection.reason)))?;
@@ -83,7 +86,7 @@ impl Connection for Ledger {
         Ok(crate::execute_command(self, command)?)
     }
 
-    fn shards(&self) -> Option<usize> {
+    fn shard_count(&self) -> Option<usize> {
         None
     }
 
@@ -103,7 +106,7 @@ fn loan_event_amounts(ledger: &Ledger, loan: LoanId, events: &[u128]) -> Connect
     })
 }
 
-fn statement(
+fn read_statement_page(
     ledger: &Ledger,
     request: StatementQuery,
     after: Option<String>,

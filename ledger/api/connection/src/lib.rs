@@ -69,7 +69,7 @@ pub trait Connection: Send + Sync {
     }
 
     /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger.
-    fn shards(&self) -> Option<usize>;
+    fn shard_count(&self) -> Option<usize>;
 
     /// Returns the number of commands received from all clients, if known. Long-running jobs use it to yield
     /// to other traffic.
@@ -123,7 +123,7 @@ pub enum ConnectionError {
 
 impl ConnectionError {
     /// Creates the error for an invalid request.
-    pub fn invalid(message: impl Into<String>) -> Self {
+    pub fn invalid_request(message: impl Into<String>) -> Self {
         Self::Rejected(RejectedRequest { code: ErrorCode::InvalidRequest, message: message.into() })
     }
 

@@ -17,12 +17,12 @@ pub struct StoredProduct {
 
 impl StoredProduct {
     /// Returns the request that looks up products on a cluster, which serves this query only as a line.
-    pub fn request(ids: &[ProductId]) -> String {
+    pub fn build_lookup_request(ids: &[ProductId]) -> String {
         let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
         json!({"op": "lookup_products", "ids": ids}).to_string()
     }
 
-    /// Parses a cluster's response to [`Self::request`]. Returns `None` if it is malformed.
+    /// Parses a cluster's response to [`Self::build_lookup_request`]. Returns `None` if it is malformed.
     pub fn parse_response(line: &str) -> Option<Vec<Option<Self>>> {
         let response: Value = serde_json::from_str(line).ok()?;
         let stored = |fields: &Value| {

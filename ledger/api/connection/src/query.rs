@@ -132,7 +132,7 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// See [`Connection::read`].
-    pub fn position(&self, id: AccountId) -> Result<Option<Position>, ConnectionError> {
+    pub fn account_position(&self, id: AccountId) -> Result<Option<Position>, ConnectionError> {
         Ok(self.positions(vec![id])?.pop().flatten())
     }
 

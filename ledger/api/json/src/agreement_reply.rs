@@ -141,7 +141,7 @@ fn customer_response(customer: &Customer, today: Day) -> CustomerResponse {
 
 impl AgreementsResponse {
     /// Returns the agreements on an account, or `None` if it has none.
-    pub fn of(book: &Book, account_id: AccountId) -> Option<Self> {
+    pub fn for_account(book: &Book, account_id: AccountId) -> Option<Self> {
         let (state, customer_entry) = book.agreed_on(account_id)?;
         // If no business day has ever been closed, use the calendar date.
         let loans = book.loans();

@@ -6,7 +6,7 @@
 use crate::decisions;
 use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
 use crate::fields::parse_each;
-use crate::line::{Field, parse_events};
+use crate::line::{JsonField, parse_events};
 use crate::microfinance::{parse_microfinance_action, write_microfinance};
 use crate::receivables::{parse_receivable_command, write_receivable};
 use crate::terms::{ObjectFields, choices, parse_booking_date, parse_date};
@@ -48,7 +48,7 @@ const AMOUNT_FIELDS: [&str; 11] = [
 ];
 
 /// Parses the products in a line: those in its `events`, or the line itself as a single product.
-pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProduct>, FieldError> {
+pub fn deposit_products(json: &Json, fields: &[JsonField]) -> Result<Vec<DepositProduct>, FieldError> {
     parse_events(json, fields, usize::MAX, parse_deposit_product)
 }
 
@@ -56,14 +56,14 @@ pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProd
 pub fn parse_agreement_orders(
     op: WriteOperation,
     json: &Json,
-    fields: &[Field],
+    fields: &[JsonField],
 ) -> Result<Vec<AgreementOrder>, FieldError> {
     let spec = op.spec();
     let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
     let parse_event =
         if spec.area == OperationArea::Receivables { parse_receivable_command } else { parse_operation };
     parse_events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| {
-        parse_event(op, &ObjectFields::of(json, path, &known)?)
+        parse_event(op, &ObjectFields::from_json(json, path, &known)?)
     })
 }
 
@@ -71,24 +71,25 @@ fn parse_deposit_product(json: &Json, path: &FieldPath) -> Result<DepositProduct
     let term_fields = DEPOSIT_FIELDS.into_iter().filter(|name| !DEPOSIT_ONLY_FIELDS.contains(name));
     let product_fields = ["op", "id", "ledger", "charges", "dormant_after_months"];
     let known: Vec<&str> = product_fields.into_iter().chain(term_fields).collect();
-    let ledger: u32 = ObjectFields::of(json, path, &known)?.required("ledger", parse_integer)?;
+    let ledger: u32 = ObjectFields::from_json(json, path, &known)?.parse_required("ledger", parse_integer)?;
     let currency = Currency::from_number(ledger).ok_or_else(|| {
         path.field("ledger")
-            .error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
+            .field_error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
     })?;
     let json = to_major_units(json, currency);
-    let fields = ObjectFields::of(&json, path, &known)?;
+    let fields = ObjectFields::from_json(&json, path, &known)?;
     let terms = parse_deposit_terms(&fields, currency)?;
-    let charges = fields
-        .optional("charges", |json, path| parse_charges(json, path, currency, terms.overdraft.is_some()))?;
-    let dormant_after = fields.optional("dormant_after_months", parse_integer)?.unwrap_or_default();
+    let charges = fields.parse_optional("charges", |json, path| {
+        parse_charges(json, path, currency, terms.overdraft.is_some())
+    })?;
+    let dormant_after = fields.parse_optional("dormant_after_months", parse_integer)?.unwrap_or_default();
     if dormant_after > 0 && terms.term.is_some() {
         let reason =
             "cannot be combined with term; a term deposit has no movements, so it never becomes dormant";
-        return Err(fields.path_of("dormant_after_months").error(reason));
+        return Err(fields.path_of("dormant_after_months").field_error(reason));
     }
     Ok(DepositProduct {
-        id: fields.optional("id", id)?.unwrap_or_default(),
+        id: fields.parse_optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
         terms,
         charges: charges.unwrap_or_default(),
@@ -112,19 +113,20 @@ fn parse_charges(
         "overdraft_month_max",
         "may_overdraw",
     ];
-    let fields = ObjectFields::of(json, path, &known)?;
+    let fields = ObjectFields::from_json(json, path, &known)?;
     let amount = |name: &str| {
-        let amount = fields.optional(name, |json, path| crate::terms::parse_money(json, path, currency))?;
+        let amount =
+            fields.parse_optional(name, |json, path| crate::terms::parse_money(json, path, currency))?;
         Ok(Amount::new(amount.map_or(0, Money::get)))
     };
     Ok(Charges {
         opening: amount("opening")?,
         monthly: amount("monthly")?,
         payment: amount("payment")?,
-        free_payments: fields.optional("free_payments", parse_integer)?.unwrap_or_default(),
+        free_payments: fields.parse_optional("free_payments", parse_integer)?.unwrap_or_default(),
         overdraft_day: amount("overdraft_day")?,
         overdraft_month_max: amount("overdraft_month_max")?,
-        may_overdraw: fields.optional("may_overdraw", parse_boolean)?.unwrap_or(has_overdraft),
+        may_overdraw: fields.parse_optional("may_overdraw", parse_boolean)?.unwrap_or(has_overdraft),
     })
 }
 
@@ -197,40 +199,40 @@ fn amount_in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Option<Json
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
 fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<AgreementOrder, FieldError> {
-    let on = fields.optional("effective_on", parse_booking_date)?;
+    let on = fields.parse_optional("effective_on", parse_booking_date)?;
     let action = match op {
         WriteOperation::OpenDeposit => AgreementAction::OpenDeposit {
-            product_id: fields.required("product_id", id)?,
-            renews: fields.optional("renews", parse_boolean)?.unwrap_or_default(),
+            product_id: fields.parse_required("product_id", id)?,
+            renews: fields.parse_optional("renews", parse_boolean)?.unwrap_or_default(),
         },
         WriteOperation::CloseDeposit => AgreementAction::CloseDeposit,
         WriteOperation::SetRule => AgreementAction::SetRule(Box::new(parse_spending_rule(fields)?)),
         WriteOperation::EndRule => AgreementAction::EndRule,
         WriteOperation::Hold => AgreementAction::Hold {
-            reference: fields.required("reference", id)?,
-            amount: fields.optional("amount", parse_hold_amount)?.unwrap_or(Amount::MAX),
+            reference: fields.parse_required("reference", id)?,
+            amount: fields.parse_optional("amount", parse_hold_amount)?.unwrap_or(Amount::MAX),
             released_by: parse_account_ids(fields, "released_by", PARTIES_MAX)?,
         },
         WriteOperation::Release => AgreementAction::Release {
-            reference: fields.required("reference", id)?,
-            left: fields.optional("left", parse_minor_units)?.map_or(Amount::ZERO, Amount::new),
-            by: fields.optional("by", id)?.map(AccountId::new),
+            reference: fields.parse_required("reference", id)?,
+            left: fields.parse_optional("left", parse_minor_units)?.map_or(Amount::ZERO, Amount::new),
+            by: fields.parse_optional("by", id)?.map(AccountId::new),
         },
         WriteOperation::RecordDecision => {
             AgreementAction::Decide(Box::new(decisions::parse_credit_decision(fields)?))
         }
         WriteOperation::WithdrawConsent => {
-            AgreementAction::WithdrawConsent { consent: fields.required("consent", id)? }
+            AgreementAction::WithdrawConsent { consent: fields.parse_required("consent", id)? }
         }
         WriteOperation::ValueTransfer => AgreementAction::ValueTransfer {
-            transfer_id: TransferId::new(fields.required("transfer_id", id)?),
-            value_on: fields.required("value_on", parse_date)?,
+            transfer_id: TransferId::new(fields.parse_required("transfer_id", id)?),
+            value_on: fields.parse_required("value_on", parse_date)?,
             correction: parse_interest_correction(fields)?,
         },
         WriteOperation::SetSweep => AgreementAction::SetSweep(Sweep {
-            to: AccountId::new(fields.required("to", id)?),
-            ceiling: fields.optional("ceiling", parse_minor_units)?.map(Amount::new),
-            floor: fields.optional("floor", parse_minor_units)?.map(Amount::new),
+            to: AccountId::new(fields.parse_required("to", id)?),
+            ceiling: fields.parse_optional("ceiling", parse_minor_units)?.map(Amount::new),
+            floor: fields.parse_optional("floor", parse_minor_units)?.map(Amount::new),
         }),
         _ if op.spec().area == OperationArea::Microfinance => {
             AgreementAction::Microfinance(parse_microfinance_action(op, fields)?)
@@ -244,20 +246,20 @@ fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<Agreemen
         }
         WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(parse_customer_record(fields)?)),
         WriteOperation::ClosePeriod => {
-            AgreementAction::ClosePeriod { through: fields.required("through", parse_date)? }
+            AgreementAction::ClosePeriod { through: fields.parse_required("through", parse_date)? }
         }
         WriteOperation::ReopenPeriod => {
-            AgreementAction::ReopenPeriod { from: fields.required("from", parse_date)? }
+            AgreementAction::ReopenPeriod { from: fields.parse_required("from", parse_date)? }
         }
-        _ => return Err(fields.path_of("op").error("is not an operation on an agreement")),
+        _ => return Err(fields.path_of("op").field_error("is not an operation on an agreement")),
     };
     let account_id = if let AgreementAction::Decide(decision) = &action {
         // A loan applicant may not have an account yet.
-        fields.optional("account_id", id)?.unwrap_or(decision.id)
+        fields.parse_optional("account_id", id)?.unwrap_or(decision.id)
     } else if action.is_bank_wide() {
         0
     } else {
-        fields.required("account_id", id)?
+        fields.parse_required("account_id", id)?
     };
     Ok(AgreementOrder {
         account_id: AccountId::new(account_id),
@@ -271,12 +273,12 @@ fn parse_hold_amount(json: &Json, path: &FieldPath) -> Result<Amount, FieldError
     Some(parse_minor_units(json, path)?)
         .filter(|minor| *minor > 0)
         .map(Amount::new)
-        .ok_or_else(|| path.error("must be greater than 0"))
+        .ok_or_else(|| path.field_error("must be greater than 0"))
 }
 
 fn parse_level(json: &Json, path: &FieldPath) -> Result<u8, FieldError> {
     let level: u16 = parse_integer(json, path)?;
-    u8::try_from(level).map_err(|_| path.error("must be from 0 to 255"))
+    u8::try_from(level).map_err(|_| path.field_error("must be from 0 to 255"))
 }
 
 choices! {
@@ -284,24 +286,24 @@ choices! {
 }
 
 fn parse_customer_record(fields: &ObjectFields) -> Result<CustomerRecord, FieldError> {
-    let amount = |name: &str| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new));
-    let state = fields.optional("state", customer_state)?;
+    let amount = |name: &str| Ok(fields.parse_optional(name, parse_minor_units)?.map(Amount::new));
+    let state = fields.parse_optional("state", customer_state)?;
     let record = CustomerRecord {
         state: state.unwrap_or(CustomerState::Active),
-        level: fields.optional("level", parse_level)?.unwrap_or_default(),
-        ledger: LedgerCode::new(fields.optional("ledger", parse_integer)?.unwrap_or_default()),
+        level: fields.parse_optional("level", parse_level)?.unwrap_or_default(),
+        ledger: LedgerCode::new(fields.parse_optional("ledger", parse_integer)?.unwrap_or_default()),
         day_max: amount("day_max")?,
         year_max: amount("year_max")?,
         balance_max: amount("balance_max")?,
         owed_max: amount("owed_max")?,
-        shares_facts: fields.optional("shares_facts", parse_boolean)?.unwrap_or_default(),
-        reference: fields.optional("reference", id)?.unwrap_or_default(),
+        shares_facts: fields.parse_optional("shares_facts", parse_boolean)?.unwrap_or_default(),
+        reference: fields.parse_optional("reference", id)?.unwrap_or_default(),
     };
     let limits = [record.day_max, record.year_max, record.balance_max, record.owed_max];
     if record.ledger.is_zero() && limits.iter().any(Option::is_some) {
         return Err(fields
             .path_of("ledger")
-            .error("is missing; limits need a currency, such as 156 for CNY"));
+            .field_error("is missing; limits need a currency, such as 156 for CNY"));
     }
     Ok(record)
 }
@@ -312,28 +314,30 @@ fn parse_account_ids(
     count_max: usize,
 ) -> Result<Vec<AccountId>, FieldError> {
     let ids = fields
-        .optional(name, |json, path| parse_bounded_list(json, path, count_max, id))?
+        .parse_optional(name, |json, path| parse_bounded_list(json, path, count_max, id))?
         .unwrap_or_default();
     Ok(ids.into_iter().map(AccountId::new).collect())
 }
 
 fn parse_spending_rule(fields: &ObjectFields) -> Result<SpendingRule, FieldError> {
-    let amount = |name: &str| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new));
+    let amount = |name: &str| Ok(fields.parse_optional(name, parse_minor_units)?.map(Amount::new));
     Ok(SpendingRule {
         payees: parse_account_ids(fields, "payees", PAYEES_MAX)?,
         payee_codes: fields
-            .optional("payee_codes", |json, path| parse_bounded_list(json, path, PAYEES_MAX, parse_integer))?
+            .parse_optional("payee_codes", |json, path| {
+                parse_bounded_list(json, path, PAYEES_MAX, parse_integer)
+            })?
             .unwrap_or_default()
             .into_iter()
             .map(Code::new)
             .collect(),
-        from: fields.optional("from", parse_date)?,
-        until: fields.optional("until", parse_date)?,
+        from: fields.parse_optional("from", parse_date)?,
+        until: fields.parse_optional("until", parse_date)?,
         payment_max: amount("payment_max")?,
         day_max: amount("day_max")?,
         total_max: amount("total_max")?,
-        payments_max: fields.optional("payments_max", parse_integer)?,
-        rest_to: fields.optional("rest_to", id)?.map(AccountId::new),
+        payments_max: fields.parse_optional("payments_max", parse_integer)?,
+        rest_to: fields.parse_optional("rest_to", id)?.map(AccountId::new),
     })
 }
 
@@ -345,15 +349,15 @@ fn parse_bounded_list<T>(
 ) -> Result<Vec<T>, FieldError> {
     let values = expect_list(json, path)?;
     if values.len() > count_max {
-        return Err(path.error(format!("{} elements; at most {count_max} are allowed", values.len())));
+        return Err(path.field_error(format!("{} elements; at most {count_max} are allowed", values.len())));
     }
     parse_each(json, path, read)
 }
 
 /// Parses the correction that a value date makes to posted interest: `interest` and the `tax` on it.
 fn parse_interest_correction(fields: &ObjectFields) -> Result<Option<Correction>, FieldError> {
-    let interest = fields.optional("interest", parse_signed_amount)?;
-    let tax = fields.optional("tax", parse_signed_amount)?;
+    let interest = fields.parse_optional("interest", parse_signed_amount)?;
+    let tax = fields.parse_optional("tax", parse_signed_amount)?;
     let is_specified = interest.is_some() || tax.is_some();
     Ok(is_specified.then(|| Correction { interest: interest.unwrap_or(0), tax: tax.unwrap_or(0) }))
 }
@@ -361,7 +365,7 @@ fn parse_interest_correction(fields: &ObjectFields) -> Result<Option<Correction>
 /// Parses a signed amount in minor units.
 fn parse_signed_amount(json: &Json, path: &FieldPath) -> Result<i128, FieldError> {
     let digits = crate::terms::parse_decimal_digits(json, path, "\"-12\"")?;
-    digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))
+    digits.parse().map_err(|_| path.field_error(format!("'{digits}' is not a whole number of minor units")))
 }
 
 /// Appends the fields of an applied operation for the change feed.

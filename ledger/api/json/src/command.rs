@@ -3,7 +3,7 @@
 use super::agreements::{deposit_products, parse_agreement_orders};
 use super::filters::{parse_account_filter, parse_query_filter};
 use super::line::{
-    Field, field_values, only_field_value, parse_batch_field, parse_batch_records, parse_lookup_ids,
+    JsonField, field_values, only_field_value, parse_batch_field, parse_batch_records, parse_lookup_ids,
 };
 use super::loans::{LoanEventRequest, business_date, parse_loan_events};
 use super::products;
@@ -177,12 +177,12 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
                 .chain(writes)
                 .chain(Report::OPERATION_NAMES.iter().copied())
                 .collect();
-            Err(op_path.error(format!("is an unknown op; expected one of {}", known.join(", "))))
+            Err(op_path.field_error(format!("is an unknown op; expected one of {}", known.join(", "))))
         }
     }
 }
 
-fn parse_day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+fn parse_day_end(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let through =
         parse_booking_date(only_field_value(fields, "through")?, &FieldPath::Root.field("through"))?;
     Ok(ExecCommand::DayEnd(business_date(through)))
@@ -190,7 +190,7 @@ fn parse_day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
 
 /// Parses `create_accounts`. If any account in the batch has a limit or an opening balance, every account
 /// takes two timestamps, so the maximum batch size is halved.
-fn parse_create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+fn parse_create_accounts(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let events = parse_batch_field(fields, "events", EVENTS_MAX, parse_account_event)?;
     let plain = |event: &AccountEvent| match event {
         AccountEvent::Plain(account) => Some(*account),
@@ -205,12 +205,12 @@ fn parse_create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
             "{} elements; at most {count_max} are allowed with limits or opening balances",
             events.len()
         );
-        return Err(FieldPath::Root.field("events").error(reason));
+        return Err(FieldPath::Root.field("events").field_error(reason));
     }
     Ok(ExecCommand::OpenAccounts(events.into_iter().map(AccountEvent::into_opening).collect()))
 }
 
-fn parse_create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+fn parse_create_transfers(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let [events, balances] = field_values(fields, ["events", "balances"])?;
     let events = require_field(events, &FieldPath::Root, "events")?;
     let with_balances =
@@ -223,7 +223,7 @@ fn parse_create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
 }
 
 fn parse_posts_or_voids_of_chains(
-    fields: &[Field],
+    fields: &[JsonField],
     flags: TransferFlags,
 ) -> Result<Vec<ChainEnd>, FieldError> {
     parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| {
@@ -231,11 +231,11 @@ fn parse_posts_or_voids_of_chains(
     })
 }
 
-fn parse_tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+fn parse_tick(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let path = FieldPath::Root.field("nanoseconds");
     let nanoseconds: u64 = parse_integer(only_field_value(fields, "nanoseconds")?, &path)?;
     if nanoseconds > TIMESTAMP_MAX.get() {
-        return Err(path.error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
+        return Err(path.field_error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
     }
     Ok(ExecCommand::Tick(nanoseconds))
 }

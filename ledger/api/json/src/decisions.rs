@@ -14,31 +14,33 @@ use fen_terms::Day;
 
 /// Parses a decision from an object's fields.
 pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecision, FieldError> {
-    let amount = |name| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new).unwrap_or_default());
+    let amount =
+        |name| Ok(fields.parse_optional(name, parse_minor_units)?.map(Amount::new).unwrap_or_default());
     Ok(CreditDecision {
-        id: fields.required("id", id)?,
-        model: fields.required("model", parse_hash)?,
-        policy: fields.required("policy", parse_hash)?,
-        features: fields.required("features", parse_hash)?,
-        hash: fields.required("hash", parse_hash)?,
-        outcome: fields.required("decision", |json, path| {
+        id: fields.parse_required("id", id)?,
+        model: fields.parse_required("model", parse_hash)?,
+        policy: fields.parse_required("policy", parse_hash)?,
+        features: fields.parse_required("features", parse_hash)?,
+        hash: fields.parse_required("hash", parse_hash)?,
+        outcome: fields.parse_required("decision", |json, path| {
             parse_choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name)
         })?,
         cause: fields
-            .optional("cause", |json, path| {
+            .parse_optional("cause", |json, path| {
                 parse_choice(json, path, DecisionCause::ALL, DecisionCause::name)
             })?
             .unwrap_or(DecisionCause::Score),
-        scale: fields
-            .required("scale", |json, path| parse_choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
-        score: fields.required("score", parse_score)?,
-        ledger: LedgerCode::new(fields.required("ledger", parse_integer)?),
+        scale: fields.parse_required("scale", |json, path| {
+            parse_choice(json, path, ScoreScale::ALL, ScoreScale::name)
+        })?,
+        score: fields.parse_required("score", parse_score)?,
+        ledger: LedgerCode::new(fields.parse_required("ledger", parse_integer)?),
         amount: amount("amount")?,
         limit: amount("limit")?,
-        annual_rate: fields.optional("annual_rate", parse_percent)?,
-        periods: fields.optional("periods", parse_integer)?,
-        shared: fields.optional("shared", parse_shared_records)?.unwrap_or_default(),
-        sandbox: fields.optional("sandbox", parse_model_trial_limits)?,
+        annual_rate: fields.parse_optional("annual_rate", parse_percent)?,
+        periods: fields.parse_optional("periods", parse_integer)?,
+        shared: fields.parse_optional("shared", parse_shared_records)?.unwrap_or_default(),
+        sandbox: fields.parse_optional("sandbox", parse_model_trial_limits)?,
     })
 }
 
@@ -52,7 +54,7 @@ fn parse_choice<T: Copy>(
     let input = parse_string(json, path)?;
     variants.iter().copied().find(|variant| name(*variant) == input).ok_or_else(|| {
         let known: Vec<&str> = variants.iter().map(|variant| name(*variant)).collect();
-        path.error(format!("'{input}' is not one of {}", known.join(", ")))
+        path.field_error(format!("'{input}' is not one of {}", known.join(", ")))
     })
 }
 
@@ -61,7 +63,9 @@ fn parse_hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let is_hash = digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).filter(|_| is_hash).map(byte).collect();
-    bytes.and_then(|bytes| bytes.try_into().ok()).ok_or_else(|| path.error("must be 64 hexadecimal digits"))
+    bytes
+        .and_then(|bytes| bytes.try_into().ok())
+        .ok_or_else(|| path.field_error("must be 64 hexadecimal digits"))
 }
 
 fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
@@ -71,31 +75,35 @@ fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
             parse_string(json, path)?
         }
     };
-    digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with at most 10 places")))
+    digits
+        .parse()
+        .map_err(|()| path.field_error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
 fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
     let records = expect_list(json, path)?;
     if records.len() > SHARED_MAX {
-        return Err(path.error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len())));
+        return Err(
+            path.field_error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len()))
+        );
     }
     let record = |(index, json): (usize, &Json)| {
         let path = path.element(index);
-        let fields = ObjectFields::of(json, &path, &["consent", "record"])?;
+        let fields = ObjectFields::from_json(json, &path, &["consent", "record"])?;
         Ok(SharedRecord {
-            consent: fields.required("consent", id)?,
-            record: fields.required("record", parse_hash)?,
+            consent: fields.parse_required("consent", id)?,
+            record: fields.parse_required("record", parse_hash)?,
         })
     };
     records.iter().enumerate().map(record).collect()
 }
 
 fn parse_model_trial_limits(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
-    let fields = ObjectFields::of(json, path, &["approvals", "amount", "last_day"])?;
+    let fields = ObjectFields::from_json(json, path, &["approvals", "amount", "last_day"])?;
     Ok(Sandbox {
-        approvals: fields.required("approvals", parse_integer)?,
-        amount: Amount::new(fields.required("amount", parse_minor_units)?),
-        last_day: fields.optional("last_day", parse_date)?,
+        approvals: fields.parse_required("approvals", parse_integer)?,
+        amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
+        last_day: fields.parse_optional("last_day", parse_date)?,
     })
 }
 

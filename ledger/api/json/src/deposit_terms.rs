@@ -21,8 +21,8 @@ const ROUNDING_UNIT_DECIMALS_MAX: u8 = 9;
 /// # Errors
 /// Returns an error that names the invalid field.
 pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, FieldError> {
-    let json = parse(text).map_err(|error| FieldPath::Root.error(error.to_string()))?;
-    parse_deposit_terms(&ObjectFields::of(&json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
+    let json = parse(text).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
+    parse_deposit_terms(&ObjectFields::from_json(&json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
 }
 
 /// Builds an object from the fields that are `Some`.

@@ -62,27 +62,28 @@ choices! {
 
 /// Parses a deposit and its currency.
 pub fn parse_deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
-    let fields = ObjectFields::of(json, &FieldPath::Root, &DEPOSIT_FIELDS)?;
-    let currency = fields.required("currency", parse_currency)?;
-    let opened_on = fields.required("opened_on", parse_date)?;
+    let fields = ObjectFields::from_json(json, &FieldPath::Root, &DEPOSIT_FIELDS)?;
+    let currency = fields.parse_required("currency", parse_currency)?;
+    let opened_on = fields.parse_required("opened_on", parse_date)?;
     let terms = parse_deposit_terms(&fields, currency)?;
-    let closed_on = fields.optional("closed_on", parse_date)?;
+    let closed_on = fields.parse_optional("closed_on", parse_date)?;
     let mut deposit = Deposit {
         opened_on,
         through: opened_on,
         closed_on,
-        movements: fields.required("movements", |json, path| parse_movements(json, path, currency))?,
+        movements: fields.parse_required("movements", |json, path| parse_movements(json, path, currency))?,
         terms,
     };
     // The closing or maturity date determines how long the deposit earns interest.
     let is_partial = deposit.terms.early.is_some_and(|early| early.part.is_some());
     let closed_on = closed_on.filter(|_| !is_partial);
-    let through = fields.optional("through", parse_date)?.or(closed_on).or_else(|| deposit.matures_on());
+    let through =
+        fields.parse_optional("through", parse_date)?.or(closed_on).or_else(|| deposit.matures_on());
     let ends_too_early = |day: &fen_terms::Day| deposit.terms.term.is_some() && *day <= opened_on;
     if deposit.terms.term.is_some() && deposit.matures_on().as_ref().is_none_or(ends_too_early) {
-        return Err(FieldPath::Root.field("term").error("must end after opened_on, and by 2200-12-31"));
+        return Err(FieldPath::Root.field("term").field_error("must end after opened_on, and by 2200-12-31"));
     }
-    deposit.through = through.ok_or_else(|| FieldPath::Root.field("through").error("is missing"))?;
+    deposit.through = through.ok_or_else(|| FieldPath::Root.field("through").field_error("is missing"))?;
     Ok((deposit, currency))
 }
 
@@ -91,22 +92,22 @@ pub(crate) fn parse_deposit_terms(
     fields: &ObjectFields,
     currency: Currency,
 ) -> Result<DepositTerms, FieldError> {
-    let balance = fields.optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
+    let balance = fields.parse_optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
     let rounding = fields
-        .optional("rounding", |json, path| parse_rounding(json, path, currency, RoundingMode::HalfUp))?
+        .parse_optional("rounding", |json, path| parse_rounding(json, path, currency, RoundingMode::HalfUp))?
         .unwrap_or(InterestRounding {
             mode: RoundingMode::HalfUp,
             to: RoundingUnit::MINOR,
             each: RoundedEach::Posting,
         });
-    let posting = fields.optional("posting", parse_posting_schedule)?;
+    let posting = fields.parse_optional("posting", parse_posting_schedule)?;
     let (posting, year_ends_in) = posting.unzip();
-    let overdraft = fields.optional("overdraft", |json, path| parse_overdraft(json, path, currency))?;
+    let overdraft = fields.parse_optional("overdraft", |json, path| parse_overdraft(json, path, currency))?;
     let (overdraft, charged_overdraft) = overdraft.unzip();
     let (early, held_rates) =
-        fields.optional("early", |json, path| parse_early_withdrawal(json, path, currency))?.unzip();
-    let taxes =
-        fields.optional("withholding", |json, path| parse_withholdings(json, path, currency, rounding))?;
+        fields.parse_optional("early", |json, path| parse_early_withdrawal(json, path, currency))?.unzip();
+    let taxes = fields
+        .parse_optional("withholding", |json, path| parse_withholdings(json, path, currency, rounding))?;
     let mut taxes = taxes.unwrap_or_default().into_iter();
     let rates = parse_rates(fields, currency)?;
     // An account may earn no interest and still be charged for an overdraft.
@@ -114,33 +115,34 @@ pub(crate) fn parse_deposit_terms(
     Ok(DepositTerms {
         tiers: rates
             .or_else(zero_rate)
-            .ok_or_else(|| fields.path_of("annual_rate").error("is missing; specify it or tiers"))?,
-        tier_rule: fields.optional("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
+            .ok_or_else(|| fields.path_of("annual_rate").field_error("is missing; specify it or tiers"))?,
+        tier_rule: fields.parse_optional("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
         changes: fields
-            .optional("changes", |json, path| parse_rate_changes(json, path, currency))?
+            .parse_optional("changes", |json, path| parse_rate_changes(json, path, currency))?
             .unwrap_or_default(),
-        change_rule: fields.optional("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
+        change_rule: fields.parse_optional("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
         balance,
-        minimum: fields.optional("minimum", |json, path| parse_minimum_balance(json, path, currency))?,
-        day_count: fields.optional("day_count", parse_day_count)?.unwrap_or(default_day_count(balance)),
-        compounding: fields.optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
+        minimum: fields
+            .parse_optional("minimum", |json, path| parse_minimum_balance(json, path, currency))?,
+        day_count: fields.parse_optional("day_count", parse_day_count)?.unwrap_or(default_day_count(balance)),
+        compounding: fields.parse_optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
         posting: posting.unwrap_or(Posting { every: PostingEvery::End, last_day: None, booked: None }),
         rounding,
         whole_units: fields
-            .optional("whole_units", |json, path| parse_interest_bearing_unit(json, path, currency))?
+            .parse_optional("whole_units", |json, path| parse_interest_bearing_unit(json, path, currency))?
             .flatten(),
         overdraft,
         withholding: taxes.next(),
-        term: fields.optional("term", parse_term)?,
+        term: fields.parse_optional("term", parse_term)?,
         early,
-        after_maturity: fields.optional("after_maturity", parse_after_maturity)?,
-        backdated: fields.optional("backdated", backdated)?.unwrap_or(Backdated::Rebook),
+        after_maturity: fields.parse_optional("after_maturity", parse_after_maturity)?,
+        backdated: fields.parse_optional("backdated", backdated)?.unwrap_or(Backdated::Rebook),
         further_taxes: taxes.collect(),
         charged_overdraft: charged_overdraft.unwrap_or(ChargedOverdraft::BeyondFree),
         year_ends_in: year_ends_in.flatten(),
         held_rates: held_rates.unwrap_or_default(),
         introductory: fields
-            .optional("introductory", |json, path| parse_introductory_rates(json, path, currency))?,
+            .parse_optional("introductory", |json, path| parse_introductory_rates(json, path, currency))?,
     })
 }
 
@@ -154,11 +156,11 @@ fn default_day_count(balance: BalanceRule) -> Counting {
 
 fn parse_movements(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Movement>, FieldError> {
     parse_each(json, path, |json, path| {
-        let fields = ObjectFields::of(json, path, &["on", "amount", "booked_on"])?;
+        let fields = ObjectFields::from_json(json, path, &["on", "amount", "booked_on"])?;
         Ok(Movement {
-            on: fields.required("on", parse_date)?,
-            amount: fields.required("amount", |json, path| parse_signed_money(json, path, currency))?,
-            booked_on: fields.optional("booked_on", parse_date)?,
+            on: fields.parse_required("on", parse_date)?,
+            amount: fields.parse_required("amount", |json, path| parse_signed_money(json, path, currency))?,
+            booked_on: fields.parse_optional("booked_on", parse_date)?,
         })
     })
 }
@@ -170,7 +172,7 @@ fn parse_signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Resu
     let (amount, sign) = digits.strip_prefix('-').map_or((digits, 1), |amount| (amount, -1));
     let minor = Money::parse(amount, currency.decimals()).and_then(|money| i128::try_from(money.get()).ok());
     minor.map(|minor| sign * minor).ok_or_else(|| {
-        path.error(format!(
+        path.field_error(format!(
             "'{digits}' is not a valid {currency} amount; write it like \"{example}\", or \
              \"-{example}\" for a withdrawal, with at most {} decimals",
             currency.decimals()
@@ -181,30 +183,32 @@ fn parse_signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Resu
 fn parse_annual_rate(json: &Json, path: &FieldPath) -> Result<AnnualRate, FieldError> {
     let digits = parse_decimal_digits(json, path, "\"2.5\"")?;
     AnnualRate::parse(digits).ok_or_else(|| {
-        path.error(format!("'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"))
+        path.field_error(format!(
+            "'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"
+        ))
     })
 }
 
 /// Parses either `annual_rate` or `tiers`.
 fn parse_rates(fields: &ObjectFields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
-    let tiers = fields.optional("tiers", |json, path| parse_tiers(json, path, currency))?;
-    match (fields.optional("annual_rate", parse_annual_rate)?, tiers) {
+    let tiers = fields.parse_optional("tiers", |json, path| parse_tiers(json, path, currency))?;
+    match (fields.parse_optional("annual_rate", parse_annual_rate)?, tiers) {
         (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
         (None, tiers) => Ok(tiers),
         (Some(_), Some(_)) => {
-            Err(fields.path_of("tiers").error("cannot be combined with annual_rate; specify only one"))
+            Err(fields.path_of("tiers").field_error("cannot be combined with annual_rate; specify only one"))
         }
     }
 }
 
 fn parse_tiers(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Tier>, FieldError> {
     let mut tiers = parse_each(json, path, |json, path| {
-        let fields = ObjectFields::of(json, path, &["above", "annual_rate"])?;
+        let fields = ObjectFields::from_json(json, path, &["above", "annual_rate"])?;
         Ok(Tier {
             above: fields
-                .optional("above", |json, path| parse_money(json, path, currency))?
+                .parse_optional("above", |json, path| parse_money(json, path, currency))?
                 .unwrap_or(Money::ZERO),
-            annual_rate: fields.required("annual_rate", parse_annual_rate)?,
+            annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
         })
     })?;
     tiers.sort_by_key(|tier| tier.above);
@@ -217,11 +221,12 @@ fn parse_rate_changes(
     currency: Currency,
 ) -> Result<Vec<RateChange>, FieldError> {
     let mut changes = parse_each(json, path, |json, path| {
-        let fields = ObjectFields::of(json, path, &["on", "annual_rate", "tiers"])?;
+        let fields = ObjectFields::from_json(json, path, &["on", "annual_rate", "tiers"])?;
         let tiers = parse_rates(&fields, currency)?;
         Ok(RateChange {
-            on: fields.required("on", parse_date)?,
-            tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
+            on: fields.parse_required("on", parse_date)?,
+            tiers: tiers
+                .ok_or_else(|| path.field("annual_rate").field_error("is missing; specify it or tiers"))?,
         })
     })?;
     changes.sort_by_key(|change| change.on);
@@ -229,10 +234,10 @@ fn parse_rate_changes(
 }
 
 fn parse_minimum_balance(json: &Json, path: &FieldPath, currency: Currency) -> Result<Minimum, FieldError> {
-    let fields = ObjectFields::of(json, path, &["amount", "by"])?;
+    let fields = ObjectFields::from_json(json, path, &["amount", "by"])?;
     Ok(Minimum {
-        amount: fields.required("amount", |json, path| parse_money(json, path, currency))?,
-        by: fields.optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
+        amount: fields.parse_required("amount", |json, path| parse_money(json, path, currency))?,
+        by: fields.parse_optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
     })
 }
 
@@ -240,23 +245,23 @@ fn parse_minimum_balance(json: &Json, path: &FieldPath, currency: Currency) -> R
 fn parse_day_count(json: &Json, path: &FieldPath) -> Result<Counting, FieldError> {
     Counting::from_name(parse_string(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
-        path.error(format!("must be one of {}, months", known.join(", ")))
+        path.field_error(format!("must be one of {}, months", known.join(", ")))
     })
 }
 
 /// Parses the interest posting schedule and the month in which the posting year ends.
 fn parse_posting_schedule(json: &Json, path: &FieldPath) -> Result<(Posting, Option<u8>), FieldError> {
-    let fields = ObjectFields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
+    let fields = ObjectFields::from_json(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
     let parse_u8 = |name: &str, message: &str| {
-        fields.optional(name, |json, path| {
+        fields.parse_optional(name, |json, path| {
             let number: u16 = parse_integer(json, path)?;
-            u8::try_from(number).map_err(|_| path.error(message))
+            u8::try_from(number).map_err(|_| path.field_error(message))
         })
     };
     let posting = Posting {
-        every: fields.required("every", posting_every)?,
+        every: fields.parse_required("every", posting_every)?,
         last_day: parse_u8("last_day", "must be a day of the month, from 1 to 31")?,
-        booked: fields.optional("booked", booked)?,
+        booked: fields.parse_optional("booked", booked)?,
     };
     Ok((posting, parse_u8("year_ends_in", "must be a month, from 1 to 12")?))
 }
@@ -269,7 +274,7 @@ fn parse_rounding_unit(
 ) -> Result<RoundingUnit, FieldError> {
     let digits = parse_decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
-        path.error(format!(
+        path.field_error(format!(
             "'{digits}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"
         ))
     })
@@ -290,13 +295,13 @@ fn parse_rounding(
             each: RoundedEach::Posting,
         });
     }
-    let fields = ObjectFields::of(json, path, &["mode", "to", "each"])?;
+    let fields = ObjectFields::from_json(json, path, &["mode", "to", "each"])?;
     Ok(InterestRounding {
-        mode: fields.optional("mode", rounding_mode)?.unwrap_or(fallback),
+        mode: fields.parse_optional("mode", rounding_mode)?.unwrap_or(fallback),
         to: fields
-            .optional("to", |json, path| parse_rounding_unit(json, path, currency))?
+            .parse_optional("to", |json, path| parse_rounding_unit(json, path, currency))?
             .unwrap_or(RoundingUnit::MINOR),
-        each: fields.optional("each", rounded_each)?.unwrap_or(RoundedEach::Posting),
+        each: fields.parse_optional("each", rounded_each)?.unwrap_or(RoundedEach::Posting),
     })
 }
 
@@ -321,12 +326,14 @@ fn parse_overdraft(
     path: &FieldPath,
     currency: Currency,
 ) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
-    let fields = ObjectFields::of(json, path, &["annual_rate", "free", "charged"])?;
+    let fields = ObjectFields::from_json(json, path, &["annual_rate", "free", "charged"])?;
     let overdraft = Overdraft {
-        annual_rate: fields.required("annual_rate", parse_annual_rate)?,
-        free: fields.optional("free", |json, path| parse_money(json, path, currency))?.unwrap_or(Money::ZERO),
+        annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
+        free: fields
+            .parse_optional("free", |json, path| parse_money(json, path, currency))?
+            .unwrap_or(Money::ZERO),
     };
-    let charged = fields.optional("charged", charged_overdraft)?;
+    let charged = fields.parse_optional("charged", charged_overdraft)?;
     Ok((overdraft, charged.unwrap_or(ChargedOverdraft::BeyondFree)))
 }
 
@@ -336,11 +343,12 @@ fn parse_introductory_rates(
     path: &FieldPath,
     currency: Currency,
 ) -> Result<IntroductoryRates, FieldError> {
-    let fields = ObjectFields::of(json, path, &["months", "annual_rate", "tiers"])?;
+    let fields = ObjectFields::from_json(json, path, &["months", "annual_rate", "tiers"])?;
     let tiers = parse_rates(&fields, currency)?;
     Ok(IntroductoryRates {
-        months: fields.required("months", parse_integer)?,
-        tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
+        months: fields.parse_required("months", parse_integer)?,
+        tiers: tiers
+            .ok_or_else(|| path.field("annual_rate").field_error("is missing; specify it or tiers"))?,
     })
 }
 
@@ -365,22 +373,23 @@ fn parse_withholding(
     currency: Currency,
     fallback: InterestRounding,
 ) -> Result<Withholding, FieldError> {
-    let fields = ObjectFields::of(json, path, &["percent", "rounding"])?;
-    let specified =
-        fields.optional("rounding", |json, path| parse_rounding(json, path, currency, fallback.mode))?;
+    let fields = ObjectFields::from_json(json, path, &["percent", "rounding"])?;
+    let specified = fields
+        .parse_optional("rounding", |json, path| parse_rounding(json, path, currency, fallback.mode))?;
     let (mode, to) =
         specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
-    Ok(Withholding { percent: fields.required("percent", parse_percent)?, mode, to })
+    Ok(Withholding { percent: fields.parse_required("percent", parse_percent)?, mode, to })
 }
 
 fn parse_term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
-    let fields = ObjectFields::of(json, path, &["months", "matures_on"])?;
-    match (fields.optional("months", parse_integer)?, fields.optional("matures_on", parse_date)?) {
+    let fields = ObjectFields::from_json(json, path, &["months", "matures_on"])?;
+    match (fields.parse_optional("months", parse_integer)?, fields.parse_optional("matures_on", parse_date)?)
+    {
         (Some(months), None) => Ok(Term::Months(months)),
         (None, Some(day)) => Ok(Term::MaturesOn(day)),
-        (None, None) => Err(path.field("months").error("is missing; specify it or matures_on")),
+        (None, None) => Err(path.field("months").field_error("is missing; specify it or matures_on")),
         (Some(_), Some(_)) => {
-            Err(path.field("matures_on").error("cannot be combined with months; specify only one"))
+            Err(path.field("matures_on").field_error("cannot be combined with months; specify only one"))
         }
     }
 }
@@ -388,10 +397,10 @@ fn parse_term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
 /// Parses rates that depend on how long the deposit was held.
 fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HeldRate>, FieldError> {
     parse_each(json, path, |json, path| {
-        let fields = ObjectFields::of(json, path, &["months", "annual_rate"])?;
+        let fields = ObjectFields::from_json(json, path, &["months", "annual_rate"])?;
         Ok(HeldRate {
-            months: fields.required("months", parse_integer)?,
-            annual_rate: fields.required("annual_rate", parse_annual_rate)?,
+            months: fields.parse_required("months", parse_integer)?,
+            annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
         })
     })
 }
@@ -402,24 +411,25 @@ fn parse_early_withdrawal(
     path: &FieldPath,
     currency: Currency,
 ) -> Result<(Early, Vec<HeldRate>), FieldError> {
-    let fields = ObjectFields::of(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
-    let mut held_rates = fields.optional("held_rates", parse_holding_period_rates)?.unwrap_or_default();
+    let fields =
+        ObjectFields::from_json(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
+    let mut held_rates = fields.parse_optional("held_rates", parse_holding_period_rates)?.unwrap_or_default();
     held_rates.sort_by_key(|held| held.months);
     let early = Early {
-        way: fields.required("way", early_way)?,
-        annual_rate: fields.optional("annual_rate", parse_annual_rate)?,
-        less: fields.optional("less", parse_annual_rate)?.unwrap_or(AnnualRate::ZERO),
-        days: fields.optional("days", parse_integer)?.unwrap_or(0),
-        part: fields.optional("part", |json, path| parse_money(json, path, currency))?,
+        way: fields.parse_required("way", early_way)?,
+        annual_rate: fields.parse_optional("annual_rate", parse_annual_rate)?,
+        less: fields.parse_optional("less", parse_annual_rate)?.unwrap_or(AnnualRate::ZERO),
+        days: fields.parse_optional("days", parse_integer)?.unwrap_or(0),
+        part: fields.parse_optional("part", |json, path| parse_money(json, path, currency))?,
     };
     Ok((early, held_rates))
 }
 
 fn parse_after_maturity(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
-    let fields = ObjectFields::of(json, path, &["annual_rate", "on"])?;
+    let fields = ObjectFields::from_json(json, path, &["annual_rate", "on"])?;
     Ok(AfterMaturity {
-        annual_rate: fields.required("annual_rate", parse_annual_rate)?,
-        on: fields.optional("on", matured_on)?.unwrap_or(MaturedOn::Deposit),
+        annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
+        on: fields.parse_optional("on", matured_on)?.unwrap_or(MaturedOn::Deposit),
     })
 }
 

@@ -26,7 +26,7 @@ use fen_terms::{
 };
 
 /// The name of an enumeration and its values.
-pub type Enumeration = (&'static str, Vec<&'static str>);
+pub type EnumNameAndValues = (&'static str, Vec<&'static str>);
 
 /// Lists enums that have `ALL` and `name`, each under its public name.
 macro_rules! enumerations {
@@ -36,7 +36,7 @@ macro_rules! enumerations {
 }
 
 /// Returns the statuses of write operations.
-pub fn status_enumerations() -> Vec<Enumeration> {
+pub fn status_enumerations() -> Vec<EnumNameAndValues> {
     let mut statuses = enumerations![
         "AccountStatus" CreateAccountStatus,
         "TransferStatus" CreateTransferStatus,
@@ -65,7 +65,7 @@ fn distinct_status_names(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'stat
 }
 
 /// Returns the enumerations other than statuses.
-pub fn non_status_enumerations() -> Vec<Enumeration> {
+pub fn non_status_enumerations() -> Vec<EnumNameAndValues> {
     let mut choices = enumerations![
         "AllocationDirection" Direction,
         "Amortisation" Amortisation,

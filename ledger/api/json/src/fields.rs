@@ -31,7 +31,7 @@ impl<'p> FieldPath<'p> {
     }
 
     /// Creates an error located at this path.
-    pub fn error(&self, reason: impl Into<String>) -> FieldError {
+    pub fn field_error(&self, reason: impl Into<String>) -> FieldError {
         FieldError { field: self.to_string(), reason: reason.into() }
     }
 }
@@ -62,14 +62,16 @@ pub fn expect_object<'j, 'a>(
     path: &FieldPath,
 ) -> Result<&'j [(std::borrow::Cow<'a, str>, Json<'a>)], FieldError> {
     let Json::Object(fields) = json else {
-        return Err(path.error(format!("must be an object, not {}", json.type_name())));
+        return Err(path.field_error(format!("must be an object, not {}", json.type_name())));
     };
     if fields.len() > OBJECT_FIELDS_MAX {
-        return Err(path.error(format!("{} fields; at most {OBJECT_FIELDS_MAX} are allowed", fields.len())));
+        return Err(
+            path.field_error(format!("{} fields; at most {OBJECT_FIELDS_MAX} are allowed", fields.len()))
+        );
     }
     for (index, (name, _)) in fields.iter().enumerate() {
         if fields[..index].iter().any(|(earlier, _)| earlier == name) {
-            return Err(path.field(name).error("is given twice"));
+            return Err(path.field(name).field_error("is given twice"));
         }
     }
     Ok(fields)
@@ -80,7 +82,7 @@ pub fn expect_list<'j, 'a>(json: &'j Json<'a>, path: &FieldPath) -> Result<&'j [
     match json {
         Json::List(values) => Ok(values),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::Object(_) => {
-            Err(path.error(format!("must be a list, not {}", json.type_name())))
+            Err(path.field_error(format!("must be a list, not {}", json.type_name())))
         }
     }
 }
@@ -103,7 +105,7 @@ pub fn parse_string<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str,
     match json {
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be a string, not {}", json.type_name())))
+            Err(path.field_error(format!("must be a string, not {}", json.type_name())))
         }
     }
 }
@@ -113,7 +115,7 @@ pub fn parse_boolean(json: &Json, path: &FieldPath) -> Result<bool, FieldError> 
     match json {
         Json::Boolean(value) => Ok(*value),
         Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be true or false, not {}", json.type_name())))
+            Err(path.field_error(format!("must be true or false, not {}", json.type_name())))
         }
     }
 }
@@ -124,7 +126,7 @@ pub fn parse_integer<T: TryFrom<u128> + BoundedInteger>(
     path: &FieldPath,
 ) -> Result<T, FieldError> {
     let value = parse_decimal_integer(number_text(json, path)?, path, T::MAX_VALUE)?;
-    T::try_from(value).map_err(|_| path.error(format!("exceeds the maximum of {}", T::MAX_VALUE)))
+    T::try_from(value).map_err(|_| path.field_error(format!("exceeds the maximum of {}", T::MAX_VALUE)))
 }
 
 /// Parses an amount in minor units: an integer, or `"max"` for 2^128 - 1.
@@ -142,10 +144,10 @@ pub fn id(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
     let digits = number_text(json, path)?;
     if let Some(hex) = digits.strip_prefix("0x") {
         return parse_hex_digits(hex)
-            .ok_or_else(|| path.error("0x must be followed by 1 to 32 hexadecimal digits"));
+            .ok_or_else(|| path.field_error("0x must be followed by 1 to 32 hexadecimal digits"));
     }
     if let Some(hex) = uuid_digits(digits) {
-        return parse_hex_digits(&hex).ok_or_else(|| path.error("is not a UUID"));
+        return parse_hex_digits(&hex).ok_or_else(|| path.field_error("is not a UUID"));
     }
     parse_decimal_integer(digits, path, u128::MAX)
 }
@@ -237,26 +239,26 @@ fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, Fiel
         Json::Number(digits) => Ok(digits),
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be an integer, not {}", json.type_name())))
+            Err(path.field_error(format!("must be an integer, not {}", json.type_name())))
         }
     }
 }
 
 fn parse_decimal_integer(digits: &str, path: &FieldPath, max: u128) -> Result<u128, FieldError> {
     if digits.is_empty() {
-        return Err(path.error("must be an integer, not an empty string"));
+        return Err(path.field_error("must be an integer, not an empty string"));
     }
     if let Some(rest) = digits.strip_prefix('-')
         && rest.bytes().all(|byte| byte.is_ascii_digit())
     {
-        return Err(path.error("must not be negative"));
+        return Err(path.field_error("must not be negative"));
     }
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(path.error(format!("must be a decimal integer, not {}", quote_truncated(digits))));
+        return Err(path.field_error(format!("must be a decimal integer, not {}", quote_truncated(digits))));
     }
     match digits.parse::<u128>() {
         Ok(value) if value <= max => Ok(value),
-        Ok(_) | Err(_) => Err(path.error(format!("exceeds the maximum of {max}"))),
+        Ok(_) | Err(_) => Err(path.field_error(format!("exceeds the maximum of {max}"))),
     }
 }
 
@@ -283,12 +285,12 @@ fn quote_truncated(text: &str) -> String {
 
 /// Returns the value of a required field, or an error if it is missing.
 pub fn require_field<T>(value: Option<T>, path: &FieldPath, name: &str) -> Result<T, FieldError> {
-    value.ok_or_else(|| path.field(name).error("is missing"))
+    value.ok_or_else(|| path.field(name).field_error("is missing"))
 }
 
 /// Creates the error for a field that is not in `known`.
 pub fn unknown_field(path: &FieldPath, known: &[&str]) -> FieldError {
-    path.error(format!("is an unknown field; expected one of {}", known.join(", ")))
+    path.field_error(format!("is an unknown field; expected one of {}", known.join(", ")))
 }
 
 #[cfg(test)]

@@ -7,11 +7,11 @@ use fen_book::EVENTS_MAX;
 use std::borrow::Cow;
 
 /// A field of an object.
-pub(crate) type Field<'a> = (Cow<'a, str>, Json<'a>);
+pub(crate) type JsonField<'a> = (Cow<'a, str>, Json<'a>);
 
 /// Returns the values of the op's fields other than `op`, in the order of `names`. An absent field is `None`.
 pub(crate) fn field_values<'j, 'a, const N: usize>(
-    fields: &'j [Field<'a>],
+    fields: &'j [JsonField<'a>],
     names: [&'static str; N],
 ) -> Result<[Option<&'j Json<'a>>; N], FieldError> {
     let mut values = [None; N];
@@ -30,7 +30,7 @@ pub(crate) fn field_values<'j, 'a, const N: usize>(
 
 /// Returns the value of an op's only field other than `op`.
 pub(crate) fn only_field_value<'j, 'a>(
-    fields: &'j [Field<'a>],
+    fields: &'j [JsonField<'a>],
     name: &'static str,
 ) -> Result<&'j Json<'a>, FieldError> {
     let [value] = field_values(fields, [name])?;
@@ -39,7 +39,7 @@ pub(crate) fn only_field_value<'j, 'a>(
 
 /// Parses the records of a batch, each with `read`.
 pub(crate) fn parse_batch_field<T>(
-    fields: &[Field],
+    fields: &[JsonField],
     name: &'static str,
     count_max: usize,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
@@ -61,7 +61,7 @@ pub(crate) fn parse_batch_records<T>(
             "{} elements; this command accepts at most {count_max}, send the rest in another command",
             values.len()
         );
-        return Err(path.error(reason));
+        return Err(path.field_error(reason));
     }
     parse_each(json, &path, read)
 }
@@ -69,7 +69,7 @@ pub(crate) fn parse_batch_records<T>(
 /// Parses the events of a line: each element of `events`, or the line itself as a single event.
 pub(crate) fn parse_events<T>(
     json: &Json,
-    fields: &[Field],
+    fields: &[JsonField],
     count_max: usize,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
@@ -77,16 +77,19 @@ pub(crate) fn parse_events<T>(
     let Some((_, events)) = fields.iter().find(|(name, _)| name == "events") else {
         return Ok(vec![read(json, &root)?]);
     };
-    ObjectFields::of(json, &root, &["op", "events"])?;
+    ObjectFields::from_json(json, &root, &["op", "events"])?;
     let path = root.field("events");
     let count = expect_list(events, &path)?.len();
     if count > count_max {
-        return Err(path.error(format!("{count} elements; a command accepts at most {count_max}")));
+        return Err(path.field_error(format!("{count} elements; a command accepts at most {count_max}")));
     }
     parse_each(events, &path, read)
 }
 
 /// Parses the `ids` of a lookup.
-pub(crate) fn parse_lookup_ids<T>(fields: &[Field], to_id: impl Fn(u128) -> T) -> Result<Vec<T>, FieldError> {
+pub(crate) fn parse_lookup_ids<T>(
+    fields: &[JsonField],
+    to_id: impl Fn(u128) -> T,
+) -> Result<Vec<T>, FieldError> {
     parse_batch_field(fields, "ids", EVENTS_MAX, |json, path| id(json, path).map(&to_id))
 }

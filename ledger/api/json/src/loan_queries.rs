@@ -1,6 +1,6 @@
 //! The payoff quote and the preview of a rescheduling: requests and responses.
 
-use crate::line::Field;
+use crate::line::JsonField;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::loans::{parse_reschedule, write_reschedule};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
@@ -84,10 +84,13 @@ impl ReportRequest for PayoffQuoteRequest {
         "The settlement date; defaults to the business date",
     )]);
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
-        let fields = ObjectFields::of(&json, &FieldPath::Root, &["op", "loan_id", "on"])?;
-        Ok(Self { loan_id: fields.required("loan_id", id)?, on: fields.optional("on", parse_date)? })
+        let fields = ObjectFields::from_json(&json, &FieldPath::Root, &["op", "loan_id", "on"])?;
+        Ok(Self {
+            loan_id: fields.parse_required("loan_id", id)?,
+            on: fields.parse_optional("on", parse_date)?,
+        })
     }
 
     fn to_json_fields(&self) -> String {
@@ -137,14 +140,14 @@ impl ReportRequest for ReschedulePreviewRequest {
         QueryParameter::new("reamortise", "bool", "Spreads the arrears over the remaining instalments"),
     ]);
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
         let common: &[&str] = &["op", "loan_id", "effective_on"];
         let known = [common, WriteOperation::Reschedule.spec().fields].concat();
-        let fields = ObjectFields::of(&json, &FieldPath::Root, &known)?;
+        let fields = ObjectFields::from_json(&json, &FieldPath::Root, &known)?;
         Ok(Self {
-            loan_id: fields.required("loan_id", id)?,
-            effective_on: fields.optional("effective_on", parse_date)?,
+            loan_id: fields.parse_required("loan_id", id)?,
+            effective_on: fields.parse_optional("effective_on", parse_date)?,
             change: parse_reschedule(&fields)?,
         })
     }

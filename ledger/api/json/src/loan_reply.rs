@@ -169,7 +169,7 @@ impl ComponentAmounts {
 
 impl LoanResponse {
     /// Returns a loan of a book with all its details, if it exists.
-    pub fn of(book: &Book, id: LoanId) -> Option<Self> {
+    pub fn from_book(book: &Book, id: LoanId) -> Option<Self> {
         let (loans, accounts) = (book.loans(), book.accounts());
         let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
         Some(Self {

@@ -1,7 +1,7 @@
 //! Parses loan events from JSON and writes them to the change feed.
 //! A line is either a single event or has several in `events`.
 
-use crate::line::{Field, parse_events};
+use crate::line::{JsonField, parse_events};
 use crate::terms::{
     ObjectFields, PRODUCT_TERM_FIELDS, parse_booking_date, parse_date, parse_percent, parse_period,
     specified_terms,
@@ -32,17 +32,17 @@ pub struct LoanEventRequest {
 pub fn parse_loan_events(
     op: &str,
     json: &Json,
-    fields: &[Field],
+    fields: &[JsonField],
 ) -> Result<Vec<LoanEventRequest>, FieldError> {
-    let op =
-        WriteOperation::from_name(op).ok_or_else(|| FieldPath::Root.field("op").error(NOT_A_LOAN_EVENT))?;
+    let op = WriteOperation::from_name(op)
+        .ok_or_else(|| FieldPath::Root.field("op").field_error(NOT_A_LOAN_EVENT))?;
     let has_terms = matches!(op, WriteOperation::OpenLine | WriteOperation::Disburse);
     let terms: &[&str] = if has_terms { &PRODUCT_TERM_FIELDS } else { &[] };
     let known = [&["op"], op.spec().area.common_fields(), op.spec().fields, terms].concat();
     parse_events(json, fields, EVENTS_MAX, |json, path| {
         // An event has an `op` field only when it is the line itself.
         let known = if matches!(path, FieldPath::Root) { &known[..] } else { &known[1..] };
-        parse_loan_event(op, &ObjectFields::of(json, path, known)?)
+        parse_loan_event(op, &ObjectFields::from_json(json, path, known)?)
     })
 }
 
@@ -50,20 +50,20 @@ const NOT_A_LOAN_EVENT: &str = "is not a loan event";
 
 fn parse_loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEventRequest, FieldError> {
     Ok(LoanEventRequest {
-        id: fields.optional("id", id)?.unwrap_or_default(),
-        loan_id: fields.optional("loan_id", id)?,
-        effective_on: fields.optional("effective_on", parse_booking_date)?,
+        id: fields.parse_optional("id", id)?.unwrap_or_default(),
+        loan_id: fields.parse_optional("loan_id", id)?,
+        effective_on: fields.parse_optional("effective_on", parse_booking_date)?,
         action: parse_action(op, fields)?,
     })
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
 fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction, FieldError> {
-    let account_id = fields.optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
+    let account_id = fields.parse_optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
     let read: fn(&Json, &FieldPath) -> Result<u128, FieldError> =
         if op == WriteOperation::Repay { parse_money_or_due } else { parse_minor_units };
-    let amount = fields.optional("amount", read)?.map(Amount::new).unwrap_or_default();
-    let event_id = fields.optional("event_id", id)?.unwrap_or_default();
+    let amount = fields.parse_optional("amount", read)?.map(Amount::new).unwrap_or_default();
+    let event_id = fields.parse_optional("event_id", id)?.unwrap_or_default();
     Ok(match op {
         WriteOperation::OpenLine => {
             LoanAction::OpenLine(Box::new(parse_loan_opening(fields, account_id, amount)?))
@@ -74,20 +74,22 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
         WriteOperation::Repay => LoanAction::Repay {
             account_id,
             amount,
-            in_advance: fields.optional("in_advance", parse_advance_allocation)?,
+            in_advance: fields.parse_optional("in_advance", parse_advance_allocation)?,
         },
         WriteOperation::Prepay => LoanAction::Prepay { account_id, amount },
         WriteOperation::Charge => LoanAction::Charge {
-            kind: fields.required("kind", parse_charge_kind)?,
+            kind: fields.parse_required("kind", parse_charge_kind)?,
             amount,
-            due_on: match fields.optional("due_on", parse_date)? {
+            due_on: match fields.parse_optional("due_on", parse_date)? {
                 Some(due_on) => business_date(due_on),
-                None => fields.optional("effective_on", parse_date)?.map(business_date).unwrap_or_default(),
+                None => {
+                    fields.parse_optional("effective_on", parse_date)?.map(business_date).unwrap_or_default()
+                }
             },
         },
         WriteOperation::Waive => LoanAction::Waive {
             event_id,
-            forgive: fields.optional("kind", parse_charge_kind)?.map(|kind| (kind, amount)),
+            forgive: fields.parse_optional("kind", parse_charge_kind)?.map(|kind| (kind, amount)),
         },
         WriteOperation::Reverse => LoanAction::Reverse { event_id },
         WriteOperation::Chargeback => LoanAction::Chargeback { account_id, amount },
@@ -97,21 +99,21 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
         WriteOperation::WriteOff => LoanAction::WriteOff,
         WriteOperation::Recover => LoanAction::Recover { account_id, amount },
         WriteOperation::SellLoan => {
-            let owner = fields.optional("owner", id)?.unwrap_or_default();
-            match fields.optional("price", parse_minor_units)? {
+            let owner = fields.parse_optional("owner", id)?.unwrap_or_default();
+            match fields.parse_optional("price", parse_minor_units)? {
                 Some(price) => LoanAction::SellAt { owner, price: Amount::new(price) },
                 None => LoanAction::Sell { owner },
             }
         }
         WriteOperation::WaiveDebt => {
-            LoanAction::WaiveDebt { kind: fields.required("kind", parse_debt_kind)?, amount }
+            LoanAction::WaiveDebt { kind: fields.parse_required("kind", parse_debt_kind)?, amount }
         }
         // An omitted amount must not forgive the whole loan.
         WriteOperation::SettleLoan => LoanAction::Settle {
             account_id,
-            amount: Amount::new(fields.required("amount", parse_minor_units)?),
+            amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
         },
-        _ => return Err(fields.path_of("op").error(NOT_A_LOAN_EVENT)),
+        _ => return Err(fields.path_of("op").field_error(NOT_A_LOAN_EVENT)),
     })
 }
 
@@ -127,58 +129,62 @@ fn parse_loan_opening(
     amount: Amount,
 ) -> Result<Opening, FieldError> {
     Ok(Opening {
-        product_id: fields.optional("product_id", id)?.unwrap_or_default(),
+        product_id: fields.parse_optional("product_id", id)?.unwrap_or_default(),
         account_id,
         amount,
         terms: specified_terms(fields, None)?,
         facts: Facts {
-            decision: fields.optional("decision", id)?.unwrap_or_default(),
-            model_version: fields.optional("model_version", parse_integer)?.unwrap_or_default(),
-            score: fields.optional("score", parse_integer)?.unwrap_or_default(),
-            region: fields.optional("region", parse_integer)?.unwrap_or_default(),
+            decision: fields.parse_optional("decision", id)?.unwrap_or_default(),
+            model_version: fields.parse_optional("model_version", parse_integer)?.unwrap_or_default(),
+            score: fields.parse_optional("score", parse_integer)?.unwrap_or_default(),
+            region: fields.parse_optional("region", parse_integer)?.unwrap_or_default(),
             is_first_time_borrower: fields
-                .optional("first_time_borrower", parse_boolean)?
+                .parse_optional("first_time_borrower", parse_boolean)?
                 .unwrap_or_default(),
-            collateral: fields.optional("collateral", id)?.unwrap_or_default(),
+            collateral: fields.parse_optional("collateral", id)?.unwrap_or_default(),
         },
     })
 }
 
 pub(crate) fn parse_reschedule(fields: &ObjectFields) -> Result<Reschedule, FieldError> {
-    let shift = match (fields.optional("from", parse_date)?, fields.optional("to", parse_date)?) {
+    let shift = match (fields.parse_optional("from", parse_date)?, fields.parse_optional("to", parse_date)?) {
         (Some(from), Some(to)) => Some((business_date(from), business_date(to))),
         (None, None) => None,
-        (Some(from), None) => Some((business_date(from), business_date(fields.required("to", parse_date)?))),
-        (None, Some(to)) => Some((business_date(fields.required("from", parse_date)?), business_date(to))),
+        (Some(from), None) => {
+            Some((business_date(from), business_date(fields.parse_required("to", parse_date)?)))
+        }
+        (None, Some(to)) => {
+            Some((business_date(fields.parse_required("from", parse_date)?), business_date(to)))
+        }
     };
     Ok(Reschedule {
         shift,
-        rate: fields.optional("rate", parse_percent)?,
-        periods: fields.optional("periods", parse_integer)?,
-        first_due_on: fields.optional("first_due_on", parse_date)?.map(business_date),
-        period: fields.optional("period", parse_period)?,
-        is_reamortisation: fields.optional("reamortise", parse_boolean)?.unwrap_or_default(),
+        rate: fields.parse_optional("rate", parse_percent)?,
+        periods: fields.parse_optional("periods", parse_integer)?,
+        first_due_on: fields.parse_optional("first_due_on", parse_date)?.map(business_date),
+        period: fields.parse_optional("period", parse_period)?,
+        is_reamortisation: fields.parse_optional("reamortise", parse_boolean)?.unwrap_or_default(),
     })
 }
 
 /// Parses how an advance repayment is allocated.
 pub fn parse_advance_allocation(json: &Json, path: &FieldPath) -> Result<InAdvance, FieldError> {
     InAdvance::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.error("must be one of next_instalments, last_instalments, spread"))
+        .ok_or_else(|| path.field_error("must be one of next_instalments, last_instalments, spread"))
 }
 
 fn parse_charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldError> {
     match parse_string(json, path)? {
         "fee" => Ok(ChargeKind::Fee),
         "penalty" => Ok(ChargeKind::Penalty),
-        _ => Err(path.error("must be fee or penalty")),
+        _ => Err(path.field_error("must be fee or penalty")),
     }
 }
 
 fn parse_debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
     let name = parse_string(json, path)?;
     let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == name);
-    kind.ok_or_else(|| path.error("must be interest or principal"))
+    kind.ok_or_else(|| path.field_error("must be interest or principal"))
 }
 
 /// Converts a calendar day to the ledger's business date.

@@ -9,36 +9,37 @@ use serde_json::{Value, json};
 /// Parses the pricing rules among a product's fields.
 pub(crate) fn parse_pricing(fields: &ObjectFields) -> Result<ProductPricingRules, FieldError> {
     Ok(ProductPricingRules {
-        floating: fields.optional("floating", parse_floating_rate)?,
-        repricing: fields.optional("repricing", parse_repricing)?,
-        amortises_fee: fields.optional("amortise_disbursement_fee", parse_boolean)?.unwrap_or_default(),
+        floating: fields.parse_optional("floating", parse_floating_rate)?,
+        repricing: fields.parse_optional("repricing", parse_repricing)?,
+        amortises_fee: fields.parse_optional("amortise_disbursement_fee", parse_boolean)?.unwrap_or_default(),
     })
 }
 
 fn parse_floating_rate(json: &Json, path: &FieldPath) -> Result<FloatingRate, FieldError> {
-    let fields = ObjectFields::of(json, path, &["reference", "from", "margin"])?;
+    let fields = ObjectFields::from_json(json, path, &["reference", "from", "margin"])?;
     Ok(FloatingRate {
-        reference: fields.required("reference", parse_percent)?,
-        from: fields.required("from", parse_date)?,
-        margin: fields.optional("margin", parse_percent)?,
+        reference: fields.parse_required("reference", parse_percent)?,
+        from: fields.parse_required("from", parse_date)?,
+        margin: fields.parse_optional("margin", parse_percent)?,
     })
 }
 
 fn parse_repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldError> {
-    let fields = ObjectFields::of(json, path, &["annual_rate", "daily_rate", "from"])?;
-    let rate =
-        match (fields.optional("annual_rate", parse_percent)?, fields.optional("daily_rate", parse_percent)?)
-        {
-            (Some(annual), None) => Rate::annual(annual),
-            (None, Some(daily)) => Rate::daily(daily),
-            (Some(_), Some(_)) => {
-                return Err(fields.path_of("daily_rate").error("conflicts with annual_rate"));
-            }
-            (None, None) => {
-                return Err(fields.path_of("annual_rate").error("is required without daily_rate"));
-            }
-        };
-    Ok(Repricing { rate, from: fields.required("from", parse_date)? })
+    let fields = ObjectFields::from_json(json, path, &["annual_rate", "daily_rate", "from"])?;
+    let rate = match (
+        fields.parse_optional("annual_rate", parse_percent)?,
+        fields.parse_optional("daily_rate", parse_percent)?,
+    ) {
+        (Some(annual), None) => Rate::annual(annual),
+        (None, Some(daily)) => Rate::daily(daily),
+        (Some(_), Some(_)) => {
+            return Err(fields.path_of("daily_rate").field_error("conflicts with annual_rate"));
+        }
+        (None, None) => {
+            return Err(fields.path_of("annual_rate").field_error("is required without daily_rate"));
+        }
+    };
+    Ok(Repricing { rate, from: fields.parse_required("from", parse_date)? })
 }
 
 /// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.

@@ -25,7 +25,7 @@ fn read_single_product<T>(
     let mut numbers = Vec::new();
     collect_numbers(value, &mut numbers);
     let product = read(&to_borrowed_json(value, &mut numbers.iter()))?.pop();
-    product.ok_or_else(|| FieldPath::Root.error("must be an object"))
+    product.ok_or_else(|| FieldPath::Root.field_error("must be an object"))
 }
 
 /// Appends the digits of every number, in the order in which [`to_borrowed_json`] visits them.

@@ -2,7 +2,7 @@
 
 use super::loans::parse_advance_allocation;
 use crate::fields::parse_each;
-use crate::line::{Field, parse_events};
+use crate::line::{JsonField, parse_events};
 use crate::terms::{
     ObjectFields, PRODUCT_TERM_FIELDS, choices, parse_date, parse_days, parse_minor_units, parse_percent,
     specified_terms,
@@ -65,96 +65,104 @@ const PRODUCT_NON_TERM_FIELDS: [&str; 37] = [
 pub(crate) const DEFAULT_PENALTY_MULTIPLE: Option<Percent> = Percent::new(3, 2);
 
 /// Parses the products of a line: each element of `events`, or the line itself as a single product.
-pub fn parse_products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldError> {
+pub fn parse_products(json: &Json, fields: &[JsonField]) -> Result<Vec<Product>, FieldError> {
     parse_events(json, fields, usize::MAX, parse_loan_product)
 }
 
 fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
     let known: Vec<&str> = PRODUCT_NON_TERM_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
-    let fields = ObjectFields::of(json, path, &known)?;
-    let ledger = fields.optional("ledger", parse_integer)?.unwrap_or_default();
+    let fields = ObjectFields::from_json(json, path, &known)?;
+    let ledger = fields.parse_optional("ledger", parse_integer)?.unwrap_or_default();
     let currency = Currency::from_number(ledger);
     let band = |min: &str, max: &str| {
         Ok(Band { min: parse_amount(&fields, min, currency)?, max: parse_amount(&fields, max, currency)? })
     };
     Ok(Product {
-        id: fields.optional("id", id)?.unwrap_or_default(),
+        id: fields.parse_optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
         terms: specified_terms(&fields, currency)?,
         amount: band("amount_min", "amount_max")?,
         periods: Band {
-            min: fields.optional("periods_min", parse_integer)?,
-            max: fields.optional("periods_max", parse_integer)?,
+            min: fields.parse_optional("periods_min", parse_integer)?,
+            max: fields.parse_optional("periods_max", parse_integer)?,
         },
         rate: Band {
-            min: fields.optional("rate_min", parse_percent)?,
-            max: fields.optional("rate_max", parse_percent)?,
+            min: fields.parse_optional("rate_min", parse_percent)?,
+            max: fields.parse_optional("rate_max", parse_percent)?,
         },
-        rate_per: fields.optional("rate_per", read_rate_per)?,
-        allocation: fields.optional("allocation", parse_allocation)?.unwrap_or_default(),
-        in_advance: fields.optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
-        prepayment: fields.optional("prepayment", prepayment)?.unwrap_or_default(),
-        interest_on: fields.optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
+        rate_per: fields.parse_optional("rate_per", read_rate_per)?,
+        allocation: fields.parse_optional("allocation", parse_allocation)?.unwrap_or_default(),
+        in_advance: fields.parse_optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
+        prepayment: fields.parse_optional("prepayment", prepayment)?.unwrap_or_default(),
+        interest_on: fields.parse_optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
         settlement_day: parse_settlement_day(&fields)?,
-        down_payment_from: fields.optional("down_payment_from", parse_down_payment_from)?.unwrap_or_default(),
+        down_payment_from: fields
+            .parse_optional("down_payment_from", parse_down_payment_from)?
+            .unwrap_or_default(),
         penalty_multiple: fields
-            .optional("penalty_multiple", parse_percent)?
+            .parse_optional("penalty_multiple", parse_percent)?
             .map_or(DEFAULT_PENALTY_MULTIPLE, Some),
-        collects: fields.optional("auto_debit", parse_boolean)?.unwrap_or_default(),
-        collects_in_full: !fields.optional("partial_collection", parse_boolean)?.unwrap_or(true),
+        collects: fields.parse_optional("auto_debit", parse_boolean)?.unwrap_or_default(),
+        collects_in_full: !fields.parse_optional("partial_collection", parse_boolean)?.unwrap_or(true),
         classes: parse_classification_rules(&fields)?,
         limits: fields
-            .optional("limits", |json, path| parse_limits(json, path, currency))?
+            .parse_optional("limits", |json, path| parse_limits(json, path, currency))?
             .unwrap_or_default(),
-        funders: fields.optional("funders", parse_funders)?.unwrap_or_default(),
-        is_stopped: fields.optional("stopped", parse_boolean)?.unwrap_or_default(),
-        fees: fields.optional("fees", |json, path| parse_fees(json, path, currency))?.unwrap_or_default(),
-        holidays: fields.optional("holidays", parse_holidays)?.map(Arc::new),
-        draws_max: fields.optional("draws_max", parse_integer)?,
-        line: fields.optional("line", parse_line_kind)?.unwrap_or_default(),
-        write_off_days: fields.optional("write_off_after_days", parse_integer)?,
-        subsidy: fields.optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
+        funders: fields.parse_optional("funders", parse_funders)?.unwrap_or_default(),
+        is_stopped: fields.parse_optional("stopped", parse_boolean)?.unwrap_or_default(),
+        fees: fields
+            .parse_optional("fees", |json, path| parse_fees(json, path, currency))?
+            .unwrap_or_default(),
+        holidays: fields.parse_optional("holidays", parse_holidays)?.map(Arc::new),
+        draws_max: fields.parse_optional("draws_max", parse_integer)?,
+        line: fields.parse_optional("line", parse_line_kind)?.unwrap_or_default(),
+        write_off_days: fields.parse_optional("write_off_after_days", parse_integer)?,
+        subsidy: fields
+            .parse_optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
         compensation: fields
-            .optional("compensation", |json, path| parse_loss_compensation(json, path, currency))?,
+            .parse_optional("compensation", |json, path| parse_loss_compensation(json, path, currency))?,
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
-        watch: fields.optional("watch", parse_watch_period)?.filter(|watch| *watch != Watch::default()),
+        watch: fields.parse_optional("watch", parse_watch_period)?.filter(|watch| *watch != Watch::default()),
         pricing: crate::pricing::parse_pricing(&fields)?,
     })
 }
 
 /// Parses the classification that applies to a re-amortised loan.
 fn parse_watch_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError> {
-    let fields = ObjectFields::of(json, path, &["months", "class", "stage"])?;
+    let fields = ObjectFields::from_json(json, path, &["months", "class", "stage"])?;
     let defaults = Watch::default();
     let class = |json: &Json, path: &FieldPath| {
         let name = parse_string(json, path)?;
         let class = Class::ALL.into_iter().find(|class| class.name() == name);
-        class.ok_or_else(|| path.error(format!("must be one of {}", Class::ALL.map(Class::name).join(", "))))
+        class.ok_or_else(|| {
+            path.field_error(format!("must be one of {}", Class::ALL.map(Class::name).join(", ")))
+        })
     };
     let stage = |json: &Json, path: &FieldPath| {
         let stage: u16 = parse_integer(json, path)?;
         let stage = u8::try_from(stage).ok().filter(|stage| (1..=3).contains(stage));
-        stage.ok_or_else(|| path.error("must be 1, 2 or 3"))
+        stage.ok_or_else(|| path.field_error("must be 1, 2 or 3"))
     };
     Ok(Watch {
-        months: fields.optional("months", parse_integer)?.unwrap_or(defaults.months),
-        class: fields.optional("class", class)?.unwrap_or(defaults.class),
-        stage: fields.optional("stage", stage)?.unwrap_or(defaults.stage),
+        months: fields.parse_optional("months", parse_integer)?.unwrap_or(defaults.months),
+        class: fields.parse_optional("class", class)?.unwrap_or(defaults.class),
+        stage: fields.parse_optional("stage", stage)?.unwrap_or(defaults.stage),
     })
 }
 
 /// Parses the day up to which interest accrues on a loan that is settled early.
 fn parse_settlement_day(fields: &ObjectFields) -> Result<SettlementDay, FieldError> {
     let accrues_interest =
-        fields.optional("settlement_day_bears_interest", parse_boolean)?.unwrap_or_default();
+        fields.parse_optional("settlement_day_bears_interest", parse_boolean)?.unwrap_or_default();
     let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
-    let accrues_until =
-        fields.optional("settlement_bears_interest_to", |json, path| match parse_string(json, path)? {
+    let accrues_until = fields.parse_optional("settlement_bears_interest_to", |json, path| {
+        match parse_string(json, path)? {
             "settlement_day" => Ok(same_day_rule),
             "next_due_day" => Ok(SettlementDay::BearsToNextDueDay),
-            _ => Err(path.error("must be settlement_day or next_due_day")),
-        })?;
+            _ => Err(path.field_error("must be settlement_day or next_due_day")),
+        }
+    })?;
     Ok(accrues_until.unwrap_or(same_day_rule))
 }
 
@@ -170,26 +178,26 @@ pub const fn rate_period_name(basis: RateBasis) -> &'static str {
 fn read_rate_per(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError> {
     let name = parse_string(json, path)?;
     let known = RateBasis::ALL.iter().copied().find(|basis| rate_period_name(*basis) == name);
-    known.ok_or_else(|| path.error("must be year or day"))
+    known.ok_or_else(|| path.field_error("must be year or day"))
 }
 
 fn parse_down_payment_from(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
     DownPaymentFrom::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.error("must be repayment or draw"))
+        .ok_or_else(|| path.field_error("must be repayment or draw"))
 }
 
 /// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
 fn parse_fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Fees, FieldError> {
-    let fields = ObjectFields::of(json, path, &["disbursement", "instalment", "late"])?;
+    let fields = ObjectFields::from_json(json, path, &["disbursement", "instalment", "late"])?;
     let simple_fee = |json: &Json, path: &FieldPath| {
-        parse_fee_rule(&ObjectFields::of(json, path, &["amount", "percent"])?, currency)
+        parse_fee_rule(&ObjectFields::from_json(json, path, &["amount", "percent"])?, currency)
     };
     Ok(Fees {
-        disbursement: fields.optional("disbursement", simple_fee)?,
-        instalment: fields.optional("instalment", simple_fee)?,
-        late: fields.optional("late", |json, path| {
-            let fields = ObjectFields::of(json, path, &["amount", "percent", "after_days"])?;
-            let after_days = fields.optional("after_days", parse_integer)?.unwrap_or(1);
+        disbursement: fields.parse_optional("disbursement", simple_fee)?,
+        instalment: fields.parse_optional("instalment", simple_fee)?,
+        late: fields.parse_optional("late", |json, path| {
+            let fields = ObjectFields::from_json(json, path, &["amount", "percent", "after_days"])?;
+            let after_days = fields.parse_optional("after_days", parse_integer)?.unwrap_or(1);
             Ok(LateFee { rule: parse_fee_rule(&fields, currency)?, after_days })
         })?,
     })
@@ -198,30 +206,32 @@ fn parse_fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Resu
 fn parse_fee_rule(fields: &ObjectFields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
     Ok(FeeRule {
         amount: parse_amount(fields, "amount", currency)?.unwrap_or_default(),
-        percent: fields.optional("percent", parse_percent)?.unwrap_or(Percent::ZERO),
+        percent: fields.parse_optional("percent", parse_percent)?.unwrap_or(Percent::ZERO),
     })
 }
 
 fn parse_holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
-    let fields = ObjectFields::of(json, path, &["roll", "weekend", "days", "working_days"])?;
+    let fields = ObjectFields::from_json(json, path, &["roll", "weekend", "days", "working_days"])?;
     let weekday = |json: &Json, path: &FieldPath| {
         let name = parse_string(json, path)?;
         let known = WEEKDAYS.iter().find(|(_, known)| *known == name);
-        known.map(|(day, _)| *day).ok_or_else(|| path.error("must be a day of the week, such as sunday"))
+        known
+            .map(|(day, _)| *day)
+            .ok_or_else(|| path.field_error("must be a day of the week, such as sunday"))
     };
     Ok(Holidays {
-        roll: fields.optional("roll", roll)?.unwrap_or_default(),
+        roll: fields.parse_optional("roll", roll)?.unwrap_or_default(),
         weekend: fields
-            .optional("weekend", |json, path| parse_each(json, path, weekday))?
+            .parse_optional("weekend", |json, path| parse_each(json, path, weekday))?
             .unwrap_or_default(),
-        days_off: fields.optional("days", parse_days)?.unwrap_or_default(),
-        working_days: fields.optional("working_days", parse_days)?.unwrap_or_default(),
+        days_off: fields.parse_optional("days", parse_days)?.unwrap_or_default(),
+        working_days: fields.parse_optional("working_days", parse_days)?.unwrap_or_default(),
     })
 }
 
 fn parse_line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
     LineKind::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.error("must be revolving or closed_end"))
+        .ok_or_else(|| path.field_error("must be revolving or closed_end"))
 }
 
 /// Parses an interest subsidy: the paying party, percentage points per year, the maximum share of the
@@ -231,11 +241,11 @@ fn parse_interest_subsidy(
     path: &FieldPath,
     currency: Option<Currency>,
 ) -> Result<Subsidy, FieldError> {
-    let fields = ObjectFields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
+    let fields = ObjectFields::from_json(json, path, &["party", "points", "share_max", "per_borrower"])?;
     Ok(Subsidy {
-        party: fields.required("party", id)?,
-        points: fields.required("points", parse_percent)?,
-        share_max: fields.required("share_max", parse_percent)?,
+        party: fields.parse_required("party", id)?,
+        points: fields.parse_required("points", parse_percent)?,
+        share_max: fields.parse_required("share_max", parse_percent)?,
         borrower_max: parse_amount(&fields, "per_borrower", currency)?,
     })
 }
@@ -246,10 +256,10 @@ fn parse_loss_compensation(
     path: &FieldPath,
     currency: Option<Currency>,
 ) -> Result<Compensation, FieldError> {
-    let fields = ObjectFields::of(json, path, &["party", "share", "per_loan"])?;
+    let fields = ObjectFields::from_json(json, path, &["party", "share", "per_loan"])?;
     Ok(Compensation {
-        party: fields.required("party", id)?,
-        share: fields.required("share", parse_percent)?,
+        party: fields.parse_required("party", id)?,
+        share: fields.parse_required("share", parse_percent)?,
         loan_max: parse_amount(&fields, "per_loan", currency)?,
     })
 }
@@ -260,30 +270,30 @@ fn parse_amount(
     name: &str,
     currency: Option<Currency>,
 ) -> Result<Option<Money>, FieldError> {
-    fields.optional(name, |json, path| {
+    fields.parse_optional(name, |json, path| {
         let amount = parse_minor_units(json, path, currency)?.get();
         let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
-        bounded.map(Money::new).ok_or_else(|| path.error(format!("exceeds the maximum of {MONEY_MAX}")))
+        bounded.map(Money::new).ok_or_else(|| path.field_error(format!("exceeds the maximum of {MONEY_MAX}")))
     })
 }
 
 fn parse_allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldError> {
-    let fields = ObjectFields::of(json, path, &["order", "direction"])?;
-    let direction = fields.optional("direction", parse_allocation_direction)?.unwrap_or_default();
-    let Some(order) = fields.optional("order", parse_allocation_targets)? else {
+    let fields = ObjectFields::from_json(json, path, &["order", "direction"])?;
+    let direction = fields.parse_optional("direction", parse_allocation_direction)?.unwrap_or_default();
+    let Some(order) = fields.parse_optional("order", parse_allocation_targets)? else {
         let mut allocation = Allocation::default();
         allocation.direction = direction;
         return Ok(allocation);
     };
     Allocation::new(&order, direction).ok_or_else(|| {
-        path.field("order").error(format!("must list each of the {TARGETS} entries exactly once"))
+        path.field("order").field_error(format!("must list each of the {TARGETS} entries exactly once"))
     })
 }
 
 fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<Target>, FieldError> {
     parse_each(json, path, |json, path| {
         Target::from_name(parse_string(json, path)?).ok_or_else(|| {
-            path.error(
+            path.field_error(
                 "must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
                  principal",
             )
@@ -293,7 +303,7 @@ fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<Target>
 
 fn parse_allocation_direction(json: &Json, path: &FieldPath) -> Result<Direction, FieldError> {
     Direction::from_name(parse_string(json, path)?)
-        .ok_or_else(|| path.error("must be horizontal or vertical"))
+        .ok_or_else(|| path.field_error("must be horizontal or vertical"))
 }
 
 choices! {
@@ -302,7 +312,8 @@ choices! {
 }
 
 fn parse_interest_basis(json: &Json, path: &FieldPath) -> Result<InterestOn, FieldError> {
-    InterestOn::from_name(parse_string(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
+    InterestOn::from_name(parse_string(json, path)?)
+        .ok_or_else(|| path.field_error("must be schedule or balance"))
 }
 
 /// Parses the classification rules. Omitted values keep the regulatory defaults.
@@ -310,30 +321,31 @@ fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldErr
     // IFRS 9 presumes a significant increase in credit risk when a loan is more than 30 days past due.
     let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
     let thresholds = ["special_mention", "substandard", "doubtful", "loss"];
-    fields.optional("classification", |json, path| {
+    fields.parse_optional("classification", |json, path| {
         let known: Vec<&str> = thresholds.into_iter().chain(["non_accrual"]).collect();
-        let fields = ObjectFields::of(json, path, &known)?;
+        let fields = ObjectFields::from_json(json, path, &known)?;
         for (days, name) in classes.more_days_than.iter_mut().zip(thresholds) {
-            *days = fields.optional(name, parse_integer)?.unwrap_or(*days);
+            *days = fields.parse_optional(name, parse_integer)?.unwrap_or(*days);
         }
         classes.non_accrual_days =
-            fields.optional("non_accrual", parse_integer)?.unwrap_or(classes.non_accrual_days);
+            fields.parse_optional("non_accrual", parse_integer)?.unwrap_or(classes.non_accrual_days);
         Ok(())
     })?;
-    fields.optional("stages", |json, path| {
-        let fields = ObjectFields::of(json, path, &["stage_2", "stage_3"])?;
-        let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.optional(name, parse_integer));
+    fields.parse_optional("stages", |json, path| {
+        let fields = ObjectFields::from_json(json, path, &["stage_2", "stage_3"])?;
+        let [stage_2, stage_3] =
+            ["stage_2", "stage_3"].map(|name| fields.parse_optional(name, parse_integer));
         let stage_3_days = stage_3?.unwrap_or(classes.stage_days[1]);
         // If only stage 3 is specified, for example from day 31, stage 2 must start earlier.
         let default_stage_2_days = classes.stage_days[0].min(stage_3_days.saturating_sub(1));
         classes.stage_days = [stage_2?.unwrap_or(default_stage_2_days), stage_3_days];
         Ok(())
     })?;
-    fields.optional("provisioning", |json, path| {
+    fields.parse_optional("provisioning", |json, path| {
         let names = ["normal", "special_mention", "substandard", "doubtful", "loss"];
-        let fields = ObjectFields::of(json, path, &names)?;
+        let fields = ObjectFields::from_json(json, path, &names)?;
         for (rate, name) in classes.provision.iter_mut().zip(names) {
-            *rate = fields.optional(name, parse_percent)?.unwrap_or(*rate);
+            *rate = fields.parse_optional(name, parse_percent)?.unwrap_or(*rate);
         }
         Ok(())
     })?;
@@ -341,26 +353,29 @@ fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldErr
 }
 
 fn parse_limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Limits, FieldError> {
-    let fields = ObjectFields::of(
+    let fields = ObjectFields::from_json(
         json,
         path,
         &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"],
     )?;
     Ok(Limits {
-        borrowers: fields.optional("borrowers", parse_integer)?,
+        borrowers: fields.parse_optional("borrowers", parse_integer)?,
         exposure: parse_amount(&fields, "exposure", currency)?,
         exposure_per_borrower: parse_amount(&fields, "exposure_per_borrower", currency)?,
         regions: fields
-            .optional("regions", |json, path| parse_each(json, path, parse_integer))?
+            .parse_optional("regions", |json, path| parse_each(json, path, parse_integer))?
             .unwrap_or_default(),
-        ends_on: fields.optional("ends_on", parse_date)?,
+        ends_on: fields.parse_optional("ends_on", parse_date)?,
     })
 }
 
 fn parse_funders(json: &Json, path: &FieldPath) -> Result<Vec<Funder>, FieldError> {
     parse_each(json, path, |json, path| {
-        let fields = ObjectFields::of(json, path, &["id", "share"])?;
-        Ok(Funder { id: fields.required("id", id)?, share: fields.required("share", parse_percent)? })
+        let fields = ObjectFields::from_json(json, path, &["id", "share"])?;
+        Ok(Funder {
+            id: fields.parse_required("id", id)?,
+            share: fields.parse_required("share", parse_percent)?,
+        })
     })
 }
 

@@ -16,18 +16,18 @@ pub(crate) fn parse_receivable_command(
     op: WriteOperation,
     fields: &ObjectFields,
 ) -> Result<AgreementOrder, FieldError> {
-    let account = |name: &str| fields.required(name, id).map(AccountId::new);
-    let amount = |name: &str| fields.required(name, parse_minor_units).map(Amount::new);
-    let command_id = fields.required("id", id)?;
+    let account = |name: &str| fields.parse_required(name, id).map(AccountId::new);
+    let amount = |name: &str| fields.parse_required(name, parse_minor_units).map(Amount::new);
+    let command_id = fields.parse_required("id", id)?;
     let (debtor, receivable_id, action) = if op == WriteOperation::ConfirmReceivable {
         let action = ReceivableAction::Confirm {
             supplier: account("supplier_account_id")?,
             amount: amount("amount")?,
-            due_on: fields.required("due_on", parse_date)?,
+            due_on: fields.parse_required("due_on", parse_date)?,
             is_elsewhere: false,
             late: LateTerms {
-                penalty_rate: fields.optional("penalty_rate", parse_penalty_rate)?.unwrap_or_default(),
-                product_id: fields.optional("overdue_product_id", id)?.unwrap_or_default(),
+                penalty_rate: fields.parse_optional("penalty_rate", parse_penalty_rate)?.unwrap_or_default(),
+                product_id: fields.parse_optional("overdue_product_id", id)?.unwrap_or_default(),
             },
         };
         (account("debtor_account_id")?, command_id, action)
@@ -37,7 +37,7 @@ pub(crate) fn parse_receivable_command(
             from: account("from_account_id")?,
             to: account("to_account_id")?,
             amount: amount("amount")?,
-            with_recourse: fields.optional("recourse", parse_boolean)?.unwrap_or_default(),
+            with_recourse: fields.parse_optional("recourse", parse_boolean)?.unwrap_or_default(),
             is_elsewhere: false,
         };
         let action = if op == WriteOperation::SellReceivable {
@@ -45,10 +45,10 @@ pub(crate) fn parse_receivable_command(
         } else if op == WriteOperation::PassReceivable {
             ReceivableAction::Pass(assignment)
         } else {
-            return Err(fields.path_of("op").error("is not an operation on a receivable"));
+            return Err(fields.path_of("op").field_error("is not an operation on a receivable"));
         };
-        let debtor = fields.optional("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
-        (debtor, fields.required("receivable_id", id)?, action)
+        let debtor = fields.parse_optional("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
+        (debtor, fields.parse_required("receivable_id", id)?, action)
     };
     Ok(AgreementOrder {
         account_id: debtor,
@@ -64,7 +64,7 @@ fn parse_penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> 
     let quotient = millionths.checked_div(u128::from(rate.denominator()));
     let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);
     exact.and_then(|quotient| u32::try_from(quotient).ok()).ok_or_else(|| {
-        path.error(format!("{rate} is too precise: a penalty rate has at most four decimal places"))
+        path.field_error(format!("{rate} is too precise: a penalty rate has at most four decimal places"))
     })
 }
 

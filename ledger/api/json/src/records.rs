@@ -74,7 +74,7 @@ fn parse_opening_balance(
     match require_field(side, path, "side")? {
         "debit" => opening.opening_debit = amount,
         "credit" => opening.opening_credit = amount,
-        _ => return Err(path.field("side").error("must be debit or credit")),
+        _ => return Err(path.field("side").field_error("must be debit or credit")),
     }
     Ok(opening)
 }
@@ -134,7 +134,9 @@ fn parse_flags<F: Copy>(
         let name = parse_string(value, &at)?;
         let Some((_, flag)) = names.iter().find(|(known, _)| *known == name) else {
             let known: Vec<&str> = names.iter().map(|(known, _)| *known).collect();
-            return Err(at.error(format!("is not a valid flag here; expected one of {}", known.join(", "))));
+            return Err(
+                at.field_error(format!("is not a valid flag here; expected one of {}", known.join(", ")))
+            );
         };
         bits = with(bits, *flag);
     }

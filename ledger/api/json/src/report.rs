@@ -91,15 +91,15 @@ pub fn format_trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<Busi
     to_json(&TrialBalanceResponse {
         balanced,
         lines: lines.iter().map(TrialBalanceRow::from).collect(),
-        as_of: as_of.and_then(Date::of),
+        as_of: as_of.and_then(Date::from_business_date),
     })
 }
 
 /// Formats the day-end status.
 pub fn format_day_end_status(status: &DayEndStatus) -> String {
     to_json(&DayEndResponse {
-        business_date: status.business_date.and_then(Date::of),
-        last_closed: status.last_closed.and_then(|(day, _)| Date::of(day)),
+        business_date: status.business_date.and_then(Date::from_business_date),
+        last_closed: status.last_closed.and_then(|(day, _)| Date::from_business_date(day)),
         last_closed_at: status.last_closed.map(|(_, timestamp)| timestamp.get()),
     })
 }

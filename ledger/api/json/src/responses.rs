@@ -59,14 +59,14 @@ pub struct Date(pub Day);
 
 impl Date {
     /// Converts a business date. Returns `None` if it precedes the supported calendar range.
-    pub fn of(date: BusinessDate) -> Option<Self> {
+    pub fn from_business_date(date: BusinessDate) -> Option<Self> {
         Day::from_number(date.get()).map(Self)
     }
 }
 
 impl From<BusinessDate> for Date {
     fn from(date: BusinessDate) -> Self {
-        Self::of(date).unwrap_or(Self(Day::MIN))
+        Self::from_business_date(date).unwrap_or(Self(Day::MIN))
     }
 }
 

@@ -39,31 +39,31 @@ const LOAN_TERM_FIELDS: [&str; 20] = [
 
 /// Parses loan terms from an object. Also returns the currency of their amounts.
 pub fn parse_loan_terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
-    let fields = ObjectFields::of(json, &FieldPath::Root, &LOAN_TERM_FIELDS)?;
-    let currency = fields.required("currency", parse_currency)?;
+    let fields = ObjectFields::from_json(json, &FieldPath::Root, &LOAN_TERM_FIELDS)?;
+    let currency = fields.parse_required("currency", parse_currency)?;
     let terms = Terms {
-        principal: fields.required("principal", |json, at| parse_money(json, at, currency))?,
+        principal: fields.parse_required("principal", |json, at| parse_money(json, at, currency))?,
         rate: parse_rate(&fields)?,
         timing: parse_instalment_timing(&fields)?,
-        amortisation: fields.required("amortisation", amortisation)?,
-        interest: fields.required("interest", interest)?,
-        accrual: fields.required("interest_accrual", accrual)?,
-        day_count: fields.required("day_count", parse_day_count_convention)?,
-        disbursed_on: fields.required("disbursed_on", parse_date)?,
-        rounding: fields.required("rounding", |json, at| {
+        amortisation: fields.parse_required("amortisation", amortisation)?,
+        interest: fields.parse_required("interest", interest)?,
+        accrual: fields.parse_required("interest_accrual", accrual)?,
+        day_count: fields.parse_required("day_count", parse_day_count_convention)?,
+        disbursed_on: fields.parse_required("disbursed_on", parse_date)?,
+        rounding: fields.parse_required("rounding", |json, at| {
             parse_rounding(json, at, |json, at| parse_money(json, at, currency))
         })?,
-        down_payment: fields.optional("down_payment_percent", parse_percent)?,
-        flat_base: fields.optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
-        grace: fields.optional("grace", parse_grace_periods)?.unwrap_or_default(),
+        down_payment: fields.parse_optional("down_payment_percent", parse_percent)?,
+        flat_base: fields.parse_optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
+        grace: fields.parse_optional("grace", parse_grace_periods)?.unwrap_or_default(),
         disbursements: fields
-            .optional("disbursements", |json, at| {
+            .parse_optional("disbursements", |json, at| {
                 parse_dated_amounts(json, at, currency, |on, amount| Draw { on, amount })
             })?
             .unwrap_or_default(),
-        later_draws: fields.optional("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
+        later_draws: fields.parse_optional("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
         fees: fields
-            .optional("fees", |json, at| {
+            .parse_optional("fees", |json, at| {
                 parse_dated_amounts(json, at, currency, |on, amount| Fee { on, amount })
             })?
             .unwrap_or_default(),
@@ -103,21 +103,21 @@ pub fn specified_terms(
     };
     Ok(SpecifiedTerms {
         rate,
-        periods: fields.optional("periods", parse_integer)?,
-        period: fields.optional("period", parse_period)?,
-        first_due_on: fields.optional("first_due_on", parse_date)?,
-        due_dates: fields.optional("due_dates", parse_days)?,
-        amortisation: fields.optional("amortisation", amortisation)?,
-        interest: fields.optional("interest", interest)?,
-        accrual: fields.optional("interest_accrual", accrual)?,
-        day_count: fields.optional("day_count", parse_day_count_convention)?,
-        rounding: fields.optional("rounding", |json, at| {
+        periods: fields.parse_optional("periods", parse_integer)?,
+        period: fields.parse_optional("period", parse_period)?,
+        first_due_on: fields.parse_optional("first_due_on", parse_date)?,
+        due_dates: fields.parse_optional("due_dates", parse_days)?,
+        amortisation: fields.parse_optional("amortisation", amortisation)?,
+        interest: fields.parse_optional("interest", interest)?,
+        accrual: fields.parse_optional("interest_accrual", accrual)?,
+        day_count: fields.parse_optional("day_count", parse_day_count_convention)?,
+        rounding: fields.parse_optional("rounding", |json, at| {
             parse_rounding(json, at, |json, at| parse_minor_units(json, at, currency))
         })?,
-        down_payment: fields.optional("down_payment_percent", parse_percent)?,
-        flat_base: fields.optional("flat_base", flat_base)?,
-        grace: fields.optional("grace", parse_grace_periods)?,
-        later_draws: fields.optional("later_draws", later_draws)?,
+        down_payment: fields.parse_optional("down_payment_percent", parse_percent)?,
+        flat_base: fields.parse_optional("flat_base", flat_base)?,
+        grace: fields.parse_optional("grace", parse_grace_periods)?,
+        later_draws: fields.parse_optional("later_draws", later_draws)?,
     })
 }
 
@@ -141,7 +141,11 @@ pub struct ObjectFields<'j, 'a> {
 
 impl<'j, 'a> ObjectFields<'j, 'a> {
     /// Returns the fields of `json`, which must all be in `known`.
-    pub fn of(json: &'j Json<'a>, path: &'j FieldPath<'j>, known: &[&str]) -> Result<Self, FieldError> {
+    pub fn from_json(
+        json: &'j Json<'a>,
+        path: &'j FieldPath<'j>,
+        known: &[&str],
+    ) -> Result<Self, FieldError> {
         let fields = expect_object(json, path)?;
         match fields.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
             Some((name, _)) => Err(unknown_field(&path.field(name), known)),
@@ -160,7 +164,7 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
     }
 
     /// Parses an optional field. `null` counts as absent.
-    pub fn optional<T>(
+    pub fn parse_optional<T>(
         &self,
         name: &str,
         read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
@@ -170,12 +174,12 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
     }
 
     /// Parses a required field.
-    pub fn required<T>(
+    pub fn parse_required<T>(
         &self,
         name: &str,
         read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
     ) -> Result<T, FieldError> {
-        self.optional(name, read)?.ok_or_else(|| self.path.field(name).error("is missing"))
+        self.parse_optional(name, read)?.ok_or_else(|| self.path.field(name).field_error("is missing"))
     }
 }
 
@@ -185,7 +189,7 @@ macro_rules! choices {
         $(pub(crate) fn $function(json: &Json, at: &FieldPath) -> Result<$choice, FieldError> {
             <$choice>::from_name(parse_string(json, at)?).ok_or_else(|| {
                 let known: Vec<&str> = <$choice>::ALL.iter().map(|choice| choice.name()).collect();
-                at.error(format!("must be one of {}", known.join(", ")))
+                at.field_error(format!("must be one of {}", known.join(", ")))
             })
         })*
     };
@@ -207,7 +211,7 @@ choices! {
 fn parse_day_count_convention(json: &Json, at: &FieldPath) -> Result<DayCount, FieldError> {
     DayCount::from_common_name(parse_string(json, at)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
-        at.error(format!("must be one of {}", known.join(", ")))
+        at.field_error(format!("must be one of {}", known.join(", ")))
     })
 }
 
@@ -221,14 +225,15 @@ pub(crate) fn parse_decimal_digits<'j>(
         Json::Text(text) => Ok(text),
         Json::Number(digits) => Ok(digits),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(at.error(format!("must be a string such as {example}, not {}", json.type_name())))
+            Err(at.field_error(format!("must be a string such as {example}, not {}", json.type_name())))
         }
     }
 }
 
 pub(crate) fn parse_currency(json: &Json, at: &FieldPath) -> Result<Currency, FieldError> {
     let code = parse_string(json, at)?;
-    Currency::from_code(code).ok_or_else(|| at.error(format!("'{code}' is not an ISO 4217 code such as CNY")))
+    Currency::from_code(code)
+        .ok_or_else(|| at.field_error(format!("'{code}' is not an ISO 4217 code such as CNY")))
 }
 
 pub(crate) fn parse_money(json: &Json, at: &FieldPath, currency: Currency) -> Result<Money, FieldError> {
@@ -236,7 +241,7 @@ pub(crate) fn parse_money(json: &Json, at: &FieldPath, currency: Currency) -> Re
     let example = format!("\"{}\"", Money::new(1_000_000).display(decimals));
     let digits = parse_decimal_digits(json, at, &example)?;
     Money::parse(digits, decimals).ok_or_else(|| {
-        at.error(format!(
+        at.field_error(format!(
             "'{digits}' is not an amount of {currency}; write it like {example}, with at most \
              {decimals} decimal places"
         ))
@@ -247,7 +252,7 @@ pub(crate) fn parse_money(json: &Json, at: &FieldPath, currency: Currency) -> Re
 pub fn parse_percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
     let digits = parse_decimal_digits(json, at, "\"7.2\"")?;
     Percent::parse(digits).ok_or_else(|| {
-        at.error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
+        at.field_error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
     })
 }
 
@@ -255,7 +260,7 @@ pub fn parse_percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError>
 pub fn parse_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
     let date = parse_string(json, at)?;
     Day::parse(date).ok_or_else(|| {
-        at.error(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
+        at.field_error(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
     })
 }
 
@@ -265,43 +270,48 @@ pub fn parse_booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError
     if day.number() > 0 {
         Ok(day)
     } else {
-        Err(at.error(format!("{day} is before 1970-01-02: check the year")))
+        Err(at.field_error(format!("{day} is before 1970-01-02: check the year")))
     }
 }
 
 fn parse_rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
-    match (fields.optional("annual_rate", parse_percent)?, fields.optional("daily_rate", parse_percent)?) {
+    match (
+        fields.parse_optional("annual_rate", parse_percent)?,
+        fields.parse_optional("daily_rate", parse_percent)?,
+    ) {
         (Some(annual), None) => Ok(Rate::annual(annual)),
         (None, Some(daily)) => Ok(Rate::daily(daily)),
-        (None, None) => Err(fields.path.field("annual_rate").error("is missing; specify it or daily_rate")),
+        (None, None) => {
+            Err(fields.path.field("annual_rate").field_error("is missing; specify it or daily_rate"))
+        }
         (Some(_), Some(_)) => {
-            Err(fields.path.field("daily_rate").error("conflicts with annual_rate; specify only one"))
+            Err(fields.path.field("daily_rate").field_error("conflicts with annual_rate; specify only one"))
         }
     }
 }
 
 fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> {
-    let period = fields.optional("period", parse_period)?;
-    let Some(due_dates) = fields.optional("due_dates", parse_days)? else {
-        let periods = fields.required("periods", parse_integer)?;
-        let period = period.ok_or_else(|| fields.path.field("period").error("is missing"))?;
+    let period = fields.parse_optional("period", parse_period)?;
+    let Some(due_dates) = fields.parse_optional("due_dates", parse_days)? else {
+        let periods = fields.parse_required("periods", parse_integer)?;
+        let period = period.ok_or_else(|| fields.path.field("period").field_error("is missing"))?;
         return Ok(Timing::Regular {
             periods,
             period,
-            first_due_on: fields.optional("first_due_on", parse_date)?,
+            first_due_on: fields.parse_optional("first_due_on", parse_date)?,
         });
     };
     // `due_dates` implies `periods` and `first_due_on`. Both may still be specified if they agree with it.
     let matches_due_dates = |periods: u16| usize::from(periods) == due_dates.len();
-    if !fields.optional("periods", parse_integer)?.is_none_or(matches_due_dates) {
+    if !fields.parse_optional("periods", parse_integer)?.is_none_or(matches_due_dates) {
         return Err(fields
             .path
             .field("periods")
-            .error(format!("must be {}, the number of due_dates", due_dates.len())));
+            .field_error(format!("must be {}, the number of due_dates", due_dates.len())));
     }
-    let first_due_on = fields.optional("first_due_on", parse_date)?;
+    let first_due_on = fields.parse_optional("first_due_on", parse_date)?;
     if first_due_on.is_some() && first_due_on != due_dates.first().copied() {
-        return Err(fields.path.field("first_due_on").error("must be the first of due_dates"));
+        return Err(fields.path.field("first_due_on").field_error("must be the first of due_dates"));
     }
     Ok(Timing::Dates { due_dates, period })
 }
@@ -311,10 +321,10 @@ pub(crate) fn parse_days(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldE
 }
 
 pub(crate) fn parse_period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> {
-    let fields = ObjectFields::of(json, at, &["unit", "every"])?;
+    let fields = ObjectFields::from_json(json, at, &["unit", "every"])?;
     Ok(Period {
-        unit: fields.required("unit", period_unit)?,
-        every: fields.optional("every", parse_integer)?.unwrap_or(1),
+        unit: fields.parse_required("unit", period_unit)?,
+        every: fields.parse_optional("every", parse_integer)?.unwrap_or(1),
     })
 }
 
@@ -323,17 +333,17 @@ fn parse_rounding(
     at: &FieldPath,
     unit: impl Fn(&Json, &FieldPath) -> Result<Money, FieldError>,
 ) -> Result<Rounding, FieldError> {
-    let fields = ObjectFields::of(json, at, &["mode", "to", "instalment_to"])?;
+    let fields = ObjectFields::from_json(json, at, &["mode", "to", "instalment_to"])?;
     Ok(Rounding {
-        mode: fields.required("mode", rounding_mode)?,
-        to: fields.required("to", &unit)?,
-        instalment_to: fields.optional("instalment_to", &unit)?,
+        mode: fields.parse_required("mode", rounding_mode)?,
+        to: fields.parse_required("to", &unit)?,
+        instalment_to: fields.parse_optional("instalment_to", &unit)?,
     })
 }
 
 fn parse_grace_periods(json: &Json, at: &FieldPath) -> Result<Grace, FieldError> {
-    let fields = ObjectFields::of(json, at, &["principal", "interest", "interest_free"])?;
-    let count = |name| fields.optional(name, parse_integer).map(Option::unwrap_or_default);
+    let fields = ObjectFields::from_json(json, at, &["principal", "interest", "interest_free"])?;
+    let count = |name| fields.parse_optional(name, parse_integer).map(Option::unwrap_or_default);
     Ok(Grace {
         principal: count("principal")?,
         interest: count("interest")?,
@@ -349,10 +359,10 @@ fn parse_dated_amounts<T>(
     make: impl Fn(Day, Money) -> T,
 ) -> Result<Vec<T>, FieldError> {
     parse_each(json, at, |json, at| {
-        let fields = ObjectFields::of(json, at, &["on", "amount"])?;
+        let fields = ObjectFields::from_json(json, at, &["on", "amount"])?;
         Ok(make(
-            fields.required("on", parse_date)?,
-            fields.required("amount", |json, at| parse_money(json, at, currency))?,
+            fields.parse_required("on", parse_date)?,
+            fields.parse_required("amount", |json, at| parse_money(json, at, currency))?,
         ))
     })
 }

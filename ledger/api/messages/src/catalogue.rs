@@ -38,7 +38,7 @@ struct ParsedFile {
 include!(concat!(env!("OUT_DIR"), "/files.rs"));
 
 #[cfg(test)]
-pub(crate) fn files() -> &'static [CatalogueFile] {
+pub(crate) fn catalogue_files() -> &'static [CatalogueFile] {
     &FILES
 }
 
@@ -56,11 +56,11 @@ impl CatalogueFile {
             bundle.set_use_isolating(false);
             bundle.add_function("COUNT", fluent_count).expect("the bundle is empty");
             bundle.add_resource_overriding(Arc::clone(&resource));
-            let texts = patterns(&resource)
+            let texts = resource_patterns(&resource)
                 .into_iter()
                 .filter(|(_, pattern)| pattern_variables(pattern).is_empty())
                 .map(|(id, pattern)| {
-                    let text = if *SHOWS_IDS { id.clone() } else { resolve(&bundle, pattern, None) };
+                    let text = if *SHOWS_IDS { id.clone() } else { render_pattern(&bundle, pattern, None) };
                     (id, text)
                 })
                 .collect();
@@ -70,11 +70,11 @@ impl CatalogueFile {
 
     /// Returns every message and attribute with its id, in file order.
     pub(crate) fn patterns(&self) -> Vec<(String, &Pattern<&str>)> {
-        patterns(&self.parsed().resource)
+        resource_patterns(&self.parsed().resource)
     }
 }
 
-fn patterns(resource: &FluentResource) -> Vec<(String, &Pattern<&str>)> {
+fn resource_patterns(resource: &FluentResource) -> Vec<(String, &Pattern<&str>)> {
     let mut found = Vec::new();
     for entry in resource.entries() {
         let Entry::Message(message) = entry else { continue };
@@ -92,7 +92,7 @@ fn fluent_count<'a>(positional: &[FluentValue<'a>], _named: &FluentArgs<'_>) -> 
     text.replace(',', "").parse::<u64>().map_or(FluentValue::None, FluentValue::from)
 }
 
-fn resolve(
+fn render_pattern(
     bundle: &FluentBundle<Arc<FluentResource>>,
     pattern: &Pattern<&str>,
     arguments: Option<&FluentArgs<'_>>,
@@ -132,7 +132,7 @@ fn inline_variables<'s>(inline: &InlineExpression<&'s str>) -> Vec<&'s str> {
 }
 
 /// Returns the file whose area is the longest prefix of the id.
-pub(crate) fn file_of(language: Language, id: &str) -> Option<&'static CatalogueFile> {
+pub(crate) fn file_for_message(language: Language, id: &str) -> Option<&'static CatalogueFile> {
     let has_id = |file: &&CatalogueFile| {
         file.tag == language.tag() && id.strip_prefix(file.area).is_some_and(|rest| rest.starts_with('-'))
     };
@@ -146,31 +146,32 @@ pub(crate) fn code_id(area: &str, code: &str) -> String {
 }
 
 /// Returns the ids of an area in a language, in file order. An attribute's id is `id.attribute`.
-pub fn ids(language: Language, area: &str) -> Vec<String> {
+pub fn message_ids(language: Language, area: &str) -> Vec<String> {
     let files = FILES.iter().filter(|file| file.tag == language.tag() && file.area == area);
     files.flat_map(CatalogueFile::patterns).map(|(id, _)| id).collect()
 }
 
 /// Returns the names of a message's arguments, in the order of the English text.
-pub fn variables(id: &str) -> Vec<&'static str> {
-    let message = file_of(Language::English, id).and_then(|file| file.parsed().bundle.get_message(id));
+pub fn message_argument_names(id: &str) -> Vec<&'static str> {
+    let message =
+        file_for_message(Language::English, id).and_then(|file| file.parsed().bundle.get_message(id));
     message.and_then(|message| message.value()).map(pattern_variables).unwrap_or_default()
 }
 
 impl Language {
     /// Returns a message without arguments, or an attribute (`id.attribute`), if this language has it.
-    pub fn find(self, id: &str) -> Option<&'static str> {
-        file_of(self, id)?.parsed().texts.get(id).map(String::as_str)
+    pub fn find_message(self, id: &str) -> Option<&'static str> {
+        file_for_message(self, id)?.parsed().texts.get(id).map(String::as_str)
     }
 
     /// Returns the message of an area for a code, such as a status, if this language has one.
-    pub fn by_code(self, area: &str, code: &str) -> Option<&'static str> {
-        self.find(&code_id(area, code))
+    pub fn message_for_code(self, area: &str, code: &str) -> Option<&'static str> {
+        self.find_message(&code_id(area, code))
     }
 
     /// Returns a message without arguments.
     pub fn text(self, id: &'static str) -> &'static str {
-        let text = self.find(id).or_else(|| Self::English.find(id));
+        let text = self.find_message(id).or_else(|| Self::English.find_message(id));
         debug_assert!(text.is_some(), "no message without arguments has the id {id}");
         text.unwrap_or(id)
     }
@@ -185,8 +186,8 @@ impl Language {
         let values: FluentArgs<'_> =
             arguments.iter().map(|(name, value)| (*name, value.to_string())).collect();
         let text = [self, Self::English].into_iter().find_map(|language| {
-            let bundle = &file_of(language, id)?.parsed().bundle;
-            Some(resolve(bundle, bundle.get_message(id)?.value()?, Some(&values)))
+            let bundle = &file_for_message(language, id)?.parsed().bundle;
+            Some(render_pattern(bundle, bundle.get_message(id)?.value()?, Some(&values)))
         });
         debug_assert!(text.is_some(), "no message has the id {id}");
         text.unwrap_or_else(|| id.to_owned())

@@ -7,12 +7,12 @@ use std::sync::OnceLock;
 
 /// A message that has arguments, in one language.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Template {
+pub struct MessageTemplate {
     language: Language,
     id: &'static str,
 }
 
-impl Template {
+impl MessageTemplate {
     /// Formats the message. [`fill!`](crate::fill) is the usual way to call this.
     pub fn format(self, arguments: &MessageArguments<'_>) -> String {
         self.language.format(self.id, arguments)

@@ -42,7 +42,7 @@ impl Language {
 
     /// Returns the first supported language in an `Accept-Language` list (`zh-CN,zh;q=0.9,en;q=0.8`), or
     /// English. Browsers list the preferred language first.
-    pub fn negotiate(accepted: &str) -> Self {
+    pub fn from_accept_language(accepted: &str) -> Self {
         accepted.split(',').find_map(Self::from_tag).unwrap_or_default()
     }
 
@@ -81,7 +81,7 @@ mod tests {
             ("", English),
             ("ZH", Chinese),
         ] {
-            assert_eq!(Language::negotiate(accepted), language, "{accepted}");
+            assert_eq!(Language::from_accept_language(accepted), language, "{accepted}");
         }
     }
 

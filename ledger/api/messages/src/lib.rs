@@ -7,7 +7,7 @@
 //! | To | Use |
 //! |---|---|
 //! | get a message by id | [`Language::text`], [`Language::format`] |
-//! | get the message for a status or another code | [`Language::by_code`] |
+//! | get the message for a status or another code | [`Language::message_for_code`] |
 //! | build a page or a document | the structs in [`labels`], and [`fill!`] |
 //! | report an error before the reader's language is known | [`LocalizableMessage`], [`message!`] |
 //!
@@ -22,7 +22,7 @@ pub mod labels;
 mod language;
 mod message;
 
-pub use catalogue::{MessageArguments, ids, variables};
+pub use catalogue::{MessageArguments, message_argument_names, message_ids};
 pub use language::Language;
 pub use message::LocalizableMessage;
 
@@ -36,7 +36,7 @@ macro_rules! arguments {
     };
 }
 
-/// Formats a [`labels::Template`] with named arguments: `fill!(labels.page, number = 1, count = 2)`.
+/// Formats a [`labels::MessageTemplate`] with named arguments: `fill!(labels.page, number = 1, count = 2)`.
 #[macro_export]
 macro_rules! fill {
     ($template:expr, $($arguments:tt)*) => {

@@ -34,11 +34,17 @@ impl MessageSource {
 impl LocalizableMessage {
     /// Creates a message. [`message!`](crate::message!) is the usual way to call this.
     pub fn new(id: &'static str, arguments: &MessageArguments<'_>) -> Self {
-        Self::nested(id, arguments.iter().map(|(name, value)| (*name, value.to_string().into())))
+        Self::with_nested_arguments(
+            id,
+            arguments.iter().map(|(name, value)| (*name, value.to_string().into())),
+        )
     }
 
     /// Creates a message whose arguments are messages themselves, such as the cause of an error.
-    pub fn nested<'a>(id: &'static str, arguments: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
+    pub fn with_nested_arguments<'a>(
+        id: &'static str,
+        arguments: impl IntoIterator<Item = (&'a str, Self)>,
+    ) -> Self {
         let arguments = arguments.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         let source = MessageSource { id, arguments };
         let english = source.format(Language::English, Self::to_string).into();

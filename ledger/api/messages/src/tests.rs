@@ -1,8 +1,8 @@
 //! Checks the catalogue against itself and against the source code of the workspace. `ops/fen` checks the areas
 //! that are keyed by its commands and by the ledger's statuses.
 
-use crate::catalogue::{CatalogueFile, code_id, file_of, files, pattern_variables};
-use crate::{Language, LocalizableMessage, ids, variables};
+use crate::catalogue::{CatalogueFile, catalogue_files, code_id, file_for_message, pattern_variables};
+use crate::{Language, LocalizableMessage, message_argument_names, message_ids};
 use fluent_bundle::FluentResource;
 use fluent_syntax::ast::{Expression, Pattern, PatternElement};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,8 +42,8 @@ fn quoted_texts() -> BTreeSet<&'static str> {
     SOURCES.iter().flat_map(|(_, text)| text.split('"')).filter(|text| text.len() < 100).collect()
 }
 
-fn files_of(language: Language) -> impl Iterator<Item = &'static CatalogueFile> {
-    files().iter().filter(move |file| file.tag == language.tag())
+fn files_for_language(language: Language) -> impl Iterator<Item = &'static CatalogueFile> {
+    catalogue_files().iter().filter(move |file| file.tag == language.tag())
 }
 
 /// Returns the crate directory that reads an area through a generated struct.
@@ -102,7 +102,7 @@ fn find_macro_calls(name: &str) -> Vec<(&'static str, &'static str, BTreeSet<&'s
 
 #[test]
 fn files_are_valid_and_ids_are_unique_and_in_their_area() {
-    for file in files() {
+    for file in catalogue_files() {
         let name = format!("{}/{}", file.tag, file.area);
         let language = Language::ALL.into_iter().find(|language| language.tag() == file.tag).expect(&name);
         if let Err((_, errors)) = FluentResource::try_new(file.source.to_owned()) {
@@ -110,7 +110,11 @@ fn files_are_valid_and_ids_are_unique_and_in_their_area() {
         }
         let mut known = BTreeSet::new();
         for (id, _) in file.patterns() {
-            assert_eq!(file_of(language, &id).map(|file| file.area), Some(file.area), "{name}: {id}");
+            assert_eq!(
+                file_for_message(language, &id).map(|file| file.area),
+                Some(file.area),
+                "{name}: {id}"
+            );
             assert!(known.insert(id.clone()), "{name}: {id} is duplicated");
         }
     }
@@ -120,15 +124,16 @@ fn files_are_valid_and_ids_are_unique_and_in_their_area() {
 fn every_language_has_every_id_with_the_same_arguments() {
     // Each message's arguments: all of them, and those that it prints.
     let messages = |language, area: &str| -> BTreeMap<String, [BTreeSet<&str>; 2]> {
-        let patterns = files_of(language).filter(|file| file.area == area).flat_map(CatalogueFile::patterns);
+        let patterns =
+            files_for_language(language).filter(|file| file.area == area).flat_map(CatalogueFile::patterns);
         patterns
             .map(|(id, pattern)| {
                 (id, [pattern_variables(pattern).into_iter().collect(), printed_arguments(pattern)])
             })
             .collect()
     };
-    for area in files().iter().map(|file| file.area).collect::<BTreeSet<_>>() {
-        let has_english = files_of(Language::English).any(|file| file.area == area);
+    for area in catalogue_files().iter().map(|file| file.area).collect::<BTreeSet<_>>() {
+        let has_english = files_for_language(Language::English).any(|file| file.area == area);
         let languages = &Language::ALL[usize::from(!has_english)..];
         let expected = messages(languages[0], area);
         for language in languages {
@@ -147,7 +152,7 @@ fn every_language_has_every_id_with_the_same_arguments() {
 #[test]
 fn every_id_in_the_source_exists_and_receives_its_arguments() {
     let english: BTreeSet<String> =
-        files_of(Language::English).flat_map(CatalogueFile::patterns).map(|(id, _)| id).collect();
+        files_for_language(Language::English).flat_map(CatalogueFile::patterns).map(|(id, _)| id).collect();
     let by_id: Vec<_> =
         ["text", "translate", "translate_line", "translate_on_new_line", "translate_paragraph", "message"]
             .into_iter()
@@ -157,14 +162,18 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
     for (path, id, names) in by_id.into_iter().filter(|(_, id, _)| id.starts_with('"')) {
         let id = id.trim_matches('"');
         assert!(english.contains(id), "{path}: no message has the id {id}");
-        assert_eq!(names, variables(id).into_iter().collect(), "{path}: {id}");
+        assert_eq!(names, message_argument_names(id).into_iter().collect(), "{path}: {id}");
     }
     for (path, template, names) in find_macro_calls("fill") {
         // A template in a variable is checked by a debug assertion when it is formatted.
         let Some((_, field)) = template.rsplit_once('.') else { continue };
-        let areas = files_of(Language::English).filter(|file| consumer_source_dir(file.area).is_some());
+        let areas =
+            files_for_language(Language::English).filter(|file| consumer_source_dir(file.area).is_some());
         let mut candidates = areas.map(|file| format!("{}-{}", file.area, field.replace('_', "-")));
-        assert!(candidates.any(|id| names == variables(&id).into_iter().collect()), "{path}: {template}");
+        assert!(
+            candidates.any(|id| names == message_argument_names(&id).into_iter().collect()),
+            "{path}: {template}"
+        );
     }
 }
 
@@ -177,13 +186,13 @@ fn no_id_is_unused() {
     let codes: BTreeSet<String> = codes.map(|code| code_id("", code).replace('_', "-")).collect();
     let is_name_character = |character: char| character.is_alphanumeric() || character == '_';
     let mut unused = Vec::new();
-    for file in files_of(Language::Chinese) {
+    for file in files_for_language(Language::Chinese) {
         let reader = consumer_source_dir(file.area);
         let readers = SOURCES.iter().filter(|(path, _)| reader.is_some_and(|reader| path.contains(reader)));
         let fields = readers.flat_map(|(_, text)| text.split('.').skip(1));
         let fields: BTreeSet<_> =
             fields.filter_map(|text| text.split(|next| !is_name_character(next)).next()).collect();
-        for id in ids(Language::Chinese, file.area) {
+        for id in message_ids(Language::Chinese, file.area) {
             let key = &id[file.area.len()..];
             let is_used = if reader.is_some() {
                 fields.contains(key[1..].replace('-', "_").as_str())
@@ -212,7 +221,7 @@ fn arguments_are_inserted_verbatim_without_isolation_marks() {
 
 #[test]
 fn codes_are_looked_up_in_their_area() {
-    assert_eq!(Language::Chinese.by_code("term", "written off"), Some("核销"));
-    assert_eq!(Language::Chinese.by_code("term", "act/365"), None);
-    assert_eq!(Language::English.by_code("term", "written off"), None);
+    assert_eq!(Language::Chinese.message_for_code("term", "written off"), Some("核销"));
+    assert_eq!(Language::Chinese.message_for_code("term", "act/365"), None);
+    assert_eq!(Language::English.message_for_code("term", "written off"), None);
 }

@@ -32,10 +32,10 @@ pub enum BalanceSource {
 impl BalanceSource {
     /// Returns the mapping key of an account. A closing account has the key of the control account that it
     /// offsets.
-    pub fn of(account: &Account) -> Self {
+    pub fn from_account(account: &Account) -> Self {
         let (id, code) =
             internal::offset_control_account(account).unwrap_or((account.id, account.code.get()));
-        Self::from_control_id(id).filter(|_| Self::role(code).is_some()).unwrap_or(Self::Code(code))
+        Self::from_control_id(id).filter(|_| Self::role_for_code(code).is_some()).unwrap_or(Self::Code(code))
     }
 
     /// Returns the key for an id that has the form of a control account id.
@@ -48,7 +48,7 @@ impl BalanceSource {
     }
 
     /// Returns the role of control accounts with this code.
-    pub fn role(code: u16) -> Option<Role> {
+    pub fn role_for_code(code: u16) -> Option<Role> {
         let number = code.checked_sub(CONTROL_CODE)?;
         Role::ALL.iter().find(|role| u16::from(role.number()) == number).copied()
     }
@@ -81,8 +81,8 @@ pub fn source_balances(
 ) -> Result<Vec<SourceBalance>, AccountingError> {
     let mut all = Vec::new();
     for line in books.trial_balance(as_of)? {
-        let role = BalanceSource::role(line.code).filter(|_| line.role.is_some());
-        if role.is_none_or(|role| !splits(role)) && line.code != internal::CLOSING {
+        let role = BalanceSource::role_for_code(line.code).filter(|_| line.role.is_some());
+        if role.is_none_or(|role| !splits(role)) && line.code != internal::CLOSING_CODE {
             let source = role
                 .map_or(BalanceSource::Code(line.code), |role| BalanceSource::Loans { role, product: None });
             let sum = DebitsAndCredits { debits: line.debits, credits: line.credits };
@@ -90,13 +90,13 @@ pub fn source_balances(
             all.push(SourceBalance { ledger: line.ledger, source, accounts: line.accounts, sum, balances });
             continue;
         }
-        for account in accounts(books, line.ledger, line.code)? {
+        for account in accounts_with_code(books, line.ledger, line.code)? {
             let balances = match as_of {
                 Some(date) => opening_and_closing(books, account.id, None, date)?.1,
                 None => account_balances(&account),
             };
-            let source = BalanceSource::of(&account);
-            let sum = posted(&balances);
+            let source = BalanceSource::from_account(&account);
+            let sum = posted_debits_and_credits(&balances);
             all.push(SourceBalance { ledger: line.ledger, source, accounts: 1, sum, balances: sum });
         }
     }
@@ -113,15 +113,19 @@ fn account_balances(account: &Account) -> Balances {
 }
 
 /// Returns the posted debits and credits of an account.
-pub fn posted(balances: &Balances) -> DebitsAndCredits {
-    DebitsAndCredits::of(balances.debits_posted, balances.credits_posted)
+pub fn posted_debits_and_credits(balances: &Balances) -> DebitsAndCredits {
+    DebitsAndCredits::from_amounts(balances.debits_posted, balances.credits_posted)
 }
 
 /// Returns all accounts with a given code in a ledger, in the order they were opened.
 ///
 /// # Errors
 /// May return any [`AccountingError`].
-pub fn accounts(books: &dyn Connection, ledger: u32, code: u16) -> Result<Vec<Account>, AccountingError> {
+pub fn accounts_with_code(
+    books: &dyn Connection,
+    ledger: u32,
+    code: u16,
+) -> Result<Vec<Account>, AccountingError> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {
         let (mut page, next) = accounts_page(books, ledger, code, after)?;
@@ -198,18 +202,24 @@ mod tests {
         let account = |id, code| Account { id, code: Code::new(code), ..Account::default() };
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
         let fee_source = BalanceSource::Loans { role: Role::FeeIncome, product: Some(product_bits(101)) };
-        assert_eq!(BalanceSource::of(&control), fee_source);
+        assert_eq!(BalanceSource::from_account(&control), fee_source);
         assert_eq!(
-            BalanceSource::of(&internal::closing(&control)),
+            BalanceSource::from_account(&internal::closing_account(&control)),
             fee_source,
             "the closing account has the same mapping key"
         );
         let deposit_control = account(AccountId::new(u128::from(u64::MAX) << 64 | 0x65f0), 9_050);
-        assert_eq!(BalanceSource::of(&internal::closing(&deposit_control)), BalanceSource::Code(9_050));
         assert_eq!(
-            BalanceSource::of(&account(AccountId::new(7), CONTROL_CODE + 5)),
+            BalanceSource::from_account(&internal::closing_account(&deposit_control)),
+            BalanceSource::Code(9_050)
+        );
+        assert_eq!(
+            BalanceSource::from_account(&account(AccountId::new(7), CONTROL_CODE + 5)),
             BalanceSource::Code(9_005)
         );
-        assert_eq!(BalanceSource::of(&internal::position(840)), BalanceSource::Code(internal::POSITION));
+        assert_eq!(
+            BalanceSource::from_account(&internal::position_account(840)),
+            BalanceSource::Code(internal::POSITION_ACCOUNT_CODE)
+        );
     }
 }

@@ -86,7 +86,7 @@ impl BankStatement {
     }
 
     /// Returns whether this can be the page after `previous`, by page numbers, balances and dates.
-    fn continues(&self, previous: &Self) -> bool {
+    fn can_follow_page(&self, previous: &Self) -> bool {
         let by_number =
             previous.page.zip(self.page).map(|(previous, page)| page.checked_sub(1) == Some(previous));
         let by_balance = previous.closing.zip(self.opening).map(|(closing, opening)| closing.1 == opening.1);
@@ -161,7 +161,7 @@ fn unfinished_pages(statements: &[BankStatement]) -> impl Iterator<Item = &BankS
     let has_final_page = statements.iter().any(|statement| !statement.has_next_page);
     statements.iter().filter(move |page| {
         let is_continued =
-            || statements.iter().any(|other| !std::ptr::eq(other, *page) && other.continues(page));
+            || statements.iter().any(|other| !std::ptr::eq(other, *page) && other.can_follow_page(page));
         page.has_next_page && !page.is_interim() && !(has_final_page && is_continued())
     })
 }
@@ -209,10 +209,10 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
 /// # Errors
 /// Returns an error message that includes the position in the file.
 pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
-    if let Some(kind) = NotTextError::of(bytes) {
+    if let Some(kind) = NotTextError::detect(bytes) {
         return Err(kind.to_string());
     }
-    let text = text(bytes)?;
+    let text = decode_text(bytes)?;
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     let statements = if content.starts_with('<') {
@@ -246,7 +246,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
 
 /// Returns whether a file is XML or contains SWIFT fields, and so is not CSV even if it is malformed.
 pub fn has_known_format(bytes: &[u8]) -> bool {
-    let text = text(bytes).unwrap_or_default();
+    let text = decode_text(bytes).unwrap_or_default();
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     content.starts_with('<') || mt940::is_message(content)
@@ -254,7 +254,7 @@ pub fn has_known_format(bytes: &[u8]) -> bool {
 
 /// Decodes a file. Amounts and references are ASCII in every encoding, so an undecodable character affects
 /// nothing but itself.
-fn text(bytes: &[u8]) -> Result<String, String> {
+fn decode_text(bytes: &[u8]) -> Result<String, String> {
     let decode_as = |encoding| {
         let mut text = String::new();
         TextReader::new(bytes, Some(encoding)).read_to_string(&mut text).map(|_| text)
@@ -271,13 +271,13 @@ fn text(bytes: &[u8]) -> Result<String, String> {
             decode_as(encoding).map_err(|error| error.to_string())
         }
         _ if head.contains('<') => Ok(String::from_utf8_lossy(bytes).into_owned()),
-        _ => decode_as(TextEncoding::likely(bytes))
+        _ => decode_as(TextEncoding::guess_from_bytes(bytes))
             .or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
     }
 }
 
 /// Parses a statement amount into minor units. A leading minus reverses the direction.
-fn amount(text: &str, currency: Option<Currency>) -> Result<i128, String> {
+fn parse_amount(text: &str, currency: Option<Currency>) -> Result<i128, String> {
     let decimals = currency.map_or(2, Currency::decimals);
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));
     let minor = fen_payments::values::parse_scaled_decimal(&digits.replace(',', "."), decimals);

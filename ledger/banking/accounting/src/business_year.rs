@@ -18,7 +18,7 @@ impl BusinessYear {
     ///
     /// # Errors
     /// Returns an error if the year is outside the calendar's range.
-    pub fn of(year: i32, start_month: u32) -> Result<Self, AccountingError> {
+    pub fn starting_in(year: i32, start_month: u32) -> Result<Self, AccountingError> {
         let first = Day::from_ymd(year, start_month, 1);
         let last = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
         let days = first.zip(last).map(|(first, last)| Self { first, last });
@@ -34,17 +34,17 @@ impl BusinessYear {
     pub fn containing(day: Day, start_month: u32) -> Self {
         let (year, month, _) = day.ymd();
         let year = if month < start_month { year.saturating_sub(1) } else { year };
-        Self::of(year, start_month).unwrap_or(Self { first: day, last: day })
+        Self::starting_in(year, start_month).unwrap_or(Self { first: day, last: day })
     }
 
     /// Returns the calendar year, if the fiscal year coincides with one.
     pub fn calendar_year(self) -> Option<i32> {
         let year = self.first.ymd().0;
-        (Self::of(year, 1).ok()? == self).then_some(year)
+        (Self::starting_in(year, 1).ok()? == self).then_some(year)
     }
 
     /// Returns the bytes that identify the year in transfer ids. The encoding must never change.
-    pub(crate) fn key(self) -> Vec<u8> {
+    pub(crate) fn id_key_bytes(self) -> Vec<u8> {
         match self.calendar_year() {
             Some(year) => year.to_le_bytes().to_vec(),
             None => [self.first.number().to_le_bytes(), self.last.number().to_le_bytes()].concat(),

@@ -185,8 +185,10 @@ impl Chart {
             let account = &self.accounts[index];
             if let Some(number) = &account.overdrawn {
                 let same_branch = |(_, other): &(usize, &ChartAccount)| other.branch == account.branch;
-                let found =
-                    self.with_number(number).find(same_branch).or_else(|| self.with_number(number).next());
+                let found = self
+                    .accounts_with_number(number)
+                    .find(same_branch)
+                    .or_else(|| self.accounts_with_number(number).next());
                 match found {
                     Some((other, _)) if !self.accounts[other].kind.is_profit_and_loss() => {
                         self.overdrawn.insert(index, other);
@@ -221,13 +223,17 @@ impl Chart {
     }
 
     /// Returns the accounts with this number in all branches.
-    pub fn with_number<'a>(&'a self, number: &'a str) -> impl Iterator<Item = (usize, &'a ChartAccount)> {
+    pub fn accounts_with_number<'a>(
+        &'a self,
+        number: &'a str,
+    ) -> impl Iterator<Item = (usize, &'a ChartAccount)> {
         self.accounts.iter().enumerate().filter(move |(_, account)| account.number == number)
     }
 
     /// Returns the code of the ledger accounts that hold retained earnings.
     pub fn retained_code(&self) -> u16 {
-        let code = self.with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
+        let code =
+            self.accounts_with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
         *code.expect("parsing ensures that retained earnings have a code")
     }
 

@@ -1,7 +1,7 @@
 //! Year-end close: transfers the net of income and expense to retained earnings.
 //!
 //! Each income and expense account is reset to its balance at the start of the year by one ordinary transfer
-//! with code [`internal::CLOSING`]. The transfer id is derived from the year and the account, so an
+//! with code [`internal::CLOSING_CODE`]. The transfer id is derived from the year and the account, so an
 //! interrupted close resumes and a completed close is not repeated. Entries backdated into a closed year
 //! ([`late`]) are picked up by closing the year again, which posts a separate transfer. Only the
 //! book itself may post to loan and deposit control accounts, so each gets a contra account that maps to the
@@ -14,15 +14,15 @@
 //! requires the year's last day to be closed. It does not change the year's income statement. A year starts
 //! on the first day of any month and has the length that it specifies.
 
-use crate::balances::{BalanceSource, accounts, opening_and_closing, posted};
+use crate::balances::{BalanceSource, accounts_with_code, opening_and_closing, posted_debits_and_credits};
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
-use crate::days::{date, ensure_closed};
+use crate::days::{ensure_closed, to_business_date};
 use crate::error::AccountingError;
 use crate::foreign_currency;
 use crate::internal;
 use crate::late;
-use crate::rates::Rates;
+use crate::rates::ExchangeRates;
 use crate::statements::{chart_index, closing_transfers};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{
@@ -51,7 +51,7 @@ pub struct ClosingLine {
 
 /// The complete plan for a year-end close.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Closing {
+pub struct YearEndClosePlan {
     /// The fiscal year.
     pub year: BusinessYear,
     /// The closing entries.
@@ -82,14 +82,14 @@ struct YearActivity {
 ///
 /// # Errors
 /// Returns any [`AccountingError`].
-pub fn plan(
+pub fn plan_year_end_close(
     books: &dyn Connection,
     chart: &Chart,
     year: BusinessYear,
-    rates: Option<&Rates>,
-) -> Result<Closing, AccountingError> {
+    rates: Option<&ExchangeRates>,
+) -> Result<YearEndClosePlan, AccountingError> {
     ensure_closed(books, year.last)?;
-    let mut closing = Closing {
+    let mut closing = YearEndClosePlan {
         year,
         lines: Vec::new(),
         results: BTreeMap::new(),
@@ -103,7 +103,7 @@ pub fn plan(
     for activity in &all {
         closing.close_account(activity)?;
     }
-    closing.convert(books, chart, &retained, rates)?;
+    closing.convert_foreign_results(books, chart, &retained, rates)?;
     let mut seen = BTreeSet::new();
     closing.open.retain(|account| seen.insert(account.id));
     Ok(closing)
@@ -126,35 +126,36 @@ fn year_activity(
         .transpose()?
         .unwrap_or_default();
     // An account for backdated entries may have been created after the year ended.
-    let as_of = if late.is_empty() { Some(date(last)) } else { None };
+    let as_of = if late.is_empty() { Some(to_business_date(last)) } else { None };
     let late_sum = |late: &late::LateSums, id: AccountId| late.get(&id).copied().unwrap_or_default();
     let mut all = Vec::new();
     for kind in books.trial_balance(as_of)? {
-        if kind.code == internal::CLOSING
+        if kind.code == internal::CLOSING_CODE
             || (kind.role.is_none() && !is_result(chart, BalanceSource::Code(kind.code))?)
         {
             continue;
         }
-        for account in accounts(books, kind.ledger, kind.code)? {
-            let source = BalanceSource::of(&account);
+        for account in accounts_with_code(books, kind.ledger, kind.code)? {
+            let source = BalanceSource::from_account(&account);
             if !is_result(chart, source)? {
                 continue;
             }
-            let (opening, end) = opening_and_closing(books, account.id, Some(first), date(last))?;
-            let (mut opening, mut end) = (posted(&opening), posted(&end));
-            opening.include(&late_sum(&late_before, account.id));
-            end.include(&late_sum(&late, account.id));
-            let mut turnover = end.since(&opening).unwrap_or_default();
+            let (opening, end) = opening_and_closing(books, account.id, Some(first), to_business_date(last))?;
+            let (mut opening, mut end) =
+                (posted_debits_and_credits(&opening), posted_debits_and_credits(&end));
+            opening.add_totals(&late_sum(&late_before, account.id));
+            end.add_totals(&late_sum(&late, account.id));
+            let mut turnover = end.movement_since(&opening).unwrap_or_default();
             if let Some(earlier) = earlier.get(&account.id) {
-                turnover.include(&earlier.reversed());
+                turnover.add_totals(&earlier.reversed());
             }
             let counterpart = if kind.ledger == chart.currency.number() {
                 *retained
             } else {
-                internal::position(kind.ledger)
+                internal::position_account(kind.ledger)
             };
             let closing_account =
-                if internal::is_control(&account) { internal::closing(&account) } else { account };
+                if internal::is_control(&account) { internal::closing_account(&account) } else { account };
             let chart_index = chart_index(chart, source)?;
             all.push(YearActivity {
                 account,
@@ -176,8 +177,8 @@ fn is_result(chart: &Chart, source: BalanceSource) -> Result<bool, AccountingErr
 /// Returns the retained earnings account: the bank's existing account with that code, or a new one to create.
 fn retained_earnings_account(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingError> {
     let (ledger, code) = (chart.currency.number(), chart.retained_code());
-    let default_account = internal::retained(chart.currency, code);
-    let found = accounts(books, ledger, code)?;
+    let default_account = internal::fallback_retained_account(chart.currency, code);
+    let found = accounts_with_code(books, ledger, code)?;
     match &found[..] {
         [] => Ok(default_account),
         [one] => Ok(*one),
@@ -194,7 +195,7 @@ fn retained_earnings_account(books: &dyn Connection, chart: &Chart) -> Result<Ac
 
 /// Derives the id of a closing transfer, for the first or a repeated close of a year.
 fn closing_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> TransferId {
-    let (key, (label, subject_id)) = (year.key(), subject);
+    let (key, (label, subject_id)) = (year.id_key_bytes(), subject);
     match u32::try_from(count).unwrap_or(u32::MAX) {
         0 => internal::transfer_id(&[label, &key, subject_id]),
         repeat => internal::transfer_id(&[label, &key, subject_id, &repeat.to_le_bytes()]),
@@ -206,12 +207,12 @@ fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCr
     let mut sum = DebitsAndCredits::default();
     for transfer in prior_transfers {
         let side = if transfer.debit_account_id == from { PostingSide::Credit } else { PostingSide::Debit };
-        sum.include(&of(side, transfer.amount.get()));
+        sum.add_totals(&one_sided_totals(side, transfer.amount.get()));
     }
     sum
 }
 
-impl Closing {
+impl YearEndClosePlan {
     /// Looks up each account's transfers from earlier closes of the year. Uses a few batched queries,
     /// regardless of the number of accounts.
     fn load_prior_transfers(
@@ -250,21 +251,26 @@ impl Closing {
                 transfer: transfer.id,
             };
             self.lines.push(line);
-            self.results.entry(ledger).or_default().include(&of(side, amount));
+            self.results.entry(ledger).or_default().add_totals(&one_sided_totals(side, amount));
             self.transfers.push(transfer);
         };
         for transfer in prior_transfers {
-            let (side, amount) = cleared_balance(core::slice::from_ref(transfer), closing_account.id).net();
+            let (side, amount) =
+                cleared_balance(core::slice::from_ref(transfer), closing_account.id).net_balance();
             line(side, amount.get().ok_or_else(overflow_error)?, *transfer);
         }
         let mut remaining = *turnover;
-        remaining.include(&cleared_balance(prior_transfers, closing_account.id).reversed());
-        let (side, amount) = remaining.net();
+        remaining.add_totals(&cleared_balance(prior_transfers, closing_account.id).reversed());
+        let (side, amount) = remaining.net_balance();
         let amount = amount.get().ok_or_else(overflow_error)?;
         if amount > 0 {
             let id =
                 closing_id(self.year, (b"close", &account.id.get().to_le_bytes()), prior_transfers.len());
-            line(side, amount, transfer(id, side, (closing_account.id, counterpart.id), amount, ledger));
+            line(
+                side,
+                amount,
+                build_balance_transfer(id, side, (closing_account.id, counterpart.id), amount, ledger),
+            );
             self.changed_ledgers.insert(ledger);
             self.open.extend(
                 [closing_account, counterpart].into_iter().filter(|account| account.timestamp.is_zero()),
@@ -275,19 +281,19 @@ impl Closing {
 
     /// Transfers the value of foreign-currency results to retained earnings, less the amount already
     /// transferred.
-    fn convert(
+    fn convert_foreign_results(
         &mut self,
         books: &dyn Connection,
         chart: &Chart,
         retained: &Account,
-        rates: Option<&Rates>,
+        rates: Option<&ExchangeRates>,
     ) -> Result<(), AccountingError> {
         let base_ledger = chart.currency.number();
         let foreign: Vec<u32> =
             self.results.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
         let mut values = None;
         for ledger in foreign {
-            let equivalent = internal::equivalent(ledger, chart.currency);
+            let equivalent = internal::equivalent_account(ledger, chart.currency);
             let id = |count: usize| closing_id(self.year, (b"close result", &ledger.to_le_bytes()), count);
             let mut prior_transfers: Vec<Transfer> = Vec::new();
             while let Some(before) =
@@ -312,12 +318,12 @@ impl Closing {
                 }
                 let mut remaining = cleared_balance(&prior_transfers, equivalent.id).reversed();
                 let ledger_values = values.iter().flatten().filter(|((of, _), _)| *of == ledger);
-                ledger_values.for_each(|(_, value)| remaining.include(value));
-                let (side, value) = remaining.net();
+                ledger_values.for_each(|(_, value)| remaining.add_totals(value));
+                let (side, value) = remaining.net_balance();
                 let value = value.get().ok_or_else(overflow_error)?;
                 if value > 0 {
                     let id = id(prior_transfers.len());
-                    prior_transfers.push(transfer(
+                    prior_transfers.push(build_balance_transfer(
                         id,
                         side,
                         (equivalent.id, retained.id),
@@ -396,16 +402,16 @@ pub fn open(books: &dyn Connection, accounts: &[Account]) -> Result<(), Accounti
     Ok(())
 }
 
-fn of(side: PostingSide, amount: u128) -> DebitsAndCredits {
+fn one_sided_totals(side: PostingSide, amount: u128) -> DebitsAndCredits {
     let amount = Amount::new(amount);
     match side {
-        PostingSide::Debit => DebitsAndCredits::of(amount, Amount::ZERO),
-        PostingSide::Credit => DebitsAndCredits::of(Amount::ZERO, amount),
+        PostingSide::Debit => DebitsAndCredits::from_amounts(amount, Amount::ZERO),
+        PostingSide::Credit => DebitsAndCredits::from_amounts(Amount::ZERO, amount),
     }
 }
 
 /// Builds a transfer that moves a balance on `side` from one account to another.
-fn transfer(
+fn build_balance_transfer(
     id: TransferId,
     side: PostingSide,
     (from, to): (AccountId, AccountId),
@@ -422,7 +428,7 @@ fn transfer(
         credit_account_id,
         amount: Amount::new(amount),
         ledger: LedgerCode::new(ledger),
-        code: Code::new(internal::CLOSING),
+        code: Code::new(internal::CLOSING_CODE),
         ..Transfer::default()
     }
 }

@@ -7,7 +7,7 @@ use fen_messages::message;
 use fen_terms::Day;
 
 /// Converts a day to the ledger's business date type.
-pub fn date(day: Day) -> BusinessDate {
+pub fn to_business_date(day: Day) -> BusinessDate {
     BusinessDate::new(day.number())
 }
 
@@ -15,7 +15,7 @@ pub fn date(day: Day) -> BusinessDate {
 ///
 /// # Errors
 /// Returns an error if the ledger request fails.
-pub fn today(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
+pub fn current_business_date(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
     Ok(books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get())))
 }
 
@@ -24,7 +24,7 @@ pub fn today(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
 /// # Errors
 /// Returns an error if the day is still open or the ledger request fails.
 pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
-    let Some(today) = today(books)? else {
+    let Some(today) = current_business_date(books)? else {
         return Err(AccountingError::rejected(
             message!("error-ledger-has-no-business-date-yet"),
             message!("error-fen-day-end-run-through-closes-this", day),
@@ -42,7 +42,7 @@ pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingE
 /// # Errors
 /// Returns an error if the day is in the future or the ledger request fails.
 pub fn ensure_not_future(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
-    match today(books)? {
+    match current_business_date(books)? {
         Some(today) if day > today => Err(AccountingError::rejected(
             message!("error-is-in-future", day, today),
             message!("error-specify-date-no-later-than", today),

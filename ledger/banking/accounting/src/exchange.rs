@@ -13,15 +13,15 @@
 //! An exchange is one linked chain, so it is atomic. The bank's own accounts have a part on every shard, so
 //! only the two customer accounts must be on the same shard, as all accounts of one customer are.
 
-use crate::balances::{opening_and_closing, posted, source_balances};
+use crate::balances::{opening_and_closing, posted_debits_and_credits, source_balances};
 use crate::chart::Chart;
 use crate::close::open;
-use crate::days::{date, today};
+use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::foreign_currency::unclosed_income;
 use crate::internal;
 use crate::late::{self, LateSums};
-use crate::rates::{PARTS, Rates};
+use crate::rates::{ExchangeRates, PARTS_PER_MILLION};
 use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::reversal::further_reversal_id;
@@ -46,7 +46,7 @@ pub struct CurrencyPosition {
 
 fn posted_totals(account: Option<&Account>) -> DebitsAndCredits {
     account.map_or_else(DebitsAndCredits::default, |account| {
-        DebitsAndCredits::of(account.debits_posted, account.credits_posted)
+        DebitsAndCredits::from_amounts(account.debits_posted, account.credits_posted)
     })
 }
 
@@ -54,11 +54,11 @@ fn posted_totals(account: Option<&Account>) -> DebitsAndCredits {
 ///
 /// # Errors
 /// Returns an error if a ledger request fails.
-pub fn positions(
+pub fn currency_positions(
     books: &dyn Connection,
     base_currency: Currency,
 ) -> Result<Vec<CurrencyPosition>, AccountingError> {
-    positions_with(books, base_currency, &BTreeSet::new(), &|account| Ok(posted_totals(account)))
+    read_currency_positions(books, base_currency, &BTreeSet::new(), &|account| Ok(posted_totals(account)))
 }
 
 /// Returns each position with the result in its currency that no year-end close has moved to the position
@@ -77,19 +77,20 @@ pub fn positions_and_results(
             .index_of(balance.source)
             .is_some_and(|place| chart.accounts[place].kind.is_profit_and_loss());
         if is_result && balance.ledger != base_currency.number() {
-            results.entry(balance.ledger).or_default().include(&balance.sum);
+            results.entry(balance.ledger).or_default().add_totals(&balance.sum);
         }
     }
     results.retain(|_, result| !result.is_balanced());
-    let all = positions_with(books, base_currency, &results.keys().copied().collect(), &|account| {
-        Ok(posted_totals(account))
-    })?;
+    let all =
+        read_currency_positions(books, base_currency, &results.keys().copied().collect(), &|account| {
+            Ok(posted_totals(account))
+        })?;
     let result = |ledger: u32| results.get(&ledger).copied().unwrap_or_default();
     Ok(all.into_iter().map(|position| (position, result(position.ledger))).collect())
 }
 
 /// Describes the balances that [`positions_and_results`] omits: foreign-currency accounts that the chart does
-/// not map, which may or may not hold income. [`revaluation`] fails if there are any.
+/// not map, which may or may not hold income. [`plan_revaluation`] fails if there are any.
 ///
 /// # Errors
 /// Returns an error if a ledger request fails.
@@ -111,20 +112,21 @@ pub fn unmapped_foreign_balances(
 
 /// Returns the positions in all foreign currencies that have one, plus those in `others`. `read` returns an
 /// account's balance.
-fn positions_with(
+fn read_currency_positions(
     books: &dyn Connection,
     base_currency: Currency,
     others: &BTreeSet<u32>,
     read: &dyn Fn(Option<&Account>) -> Result<DebitsAndCredits, AccountingError>,
 ) -> Result<Vec<CurrencyPosition>, AccountingError> {
     let lines = books.trial_balance(None)?;
-    let known =
-        lines.iter().filter(|line| line.code == internal::POSITION && line.ledger != base_currency.number());
+    let known = lines
+        .iter()
+        .filter(|line| line.code == internal::POSITION_ACCOUNT_CODE && line.ledger != base_currency.number());
     let mut ledgers: Vec<u32> = known.map(|line| line.ledger).collect();
     ledgers.extend(others.iter().filter(|ledger| !ledgers.contains(ledger)).copied().collect::<Vec<_>>());
-    let ids = ledgers
-        .iter()
-        .flat_map(|ledger| [internal::position(*ledger).id, internal::equivalent(*ledger, base_currency).id]);
+    let ids = ledgers.iter().flat_map(|ledger| {
+        [internal::position_account(*ledger).id, internal::equivalent_account(*ledger, base_currency).id]
+    });
     let accounts = books.accounts(ids.collect())?;
     let pairs = ledgers.iter().zip(accounts.chunks(2));
     let position = |(ledger, pair): (&u32, &[Option<Account>])| {
@@ -167,28 +169,32 @@ fn to_amount(amount: fen_ledger::Total) -> Result<u128, AccountingError> {
 ///
 /// # Errors
 /// Returns any [`AccountingError`].
-pub fn revaluation(
+pub fn plan_revaluation(
     books: &dyn Connection,
     chart: &Chart,
-    rates: &Rates,
+    rates: &ExchangeRates,
     day: Day,
 ) -> Result<Vec<PositionRevaluation>, AccountingError> {
     let base_currency = rates.base_currency();
-    let is_closed = today(books)?.is_some_and(|today| day < today);
+    let is_closed = current_business_date(books)?.is_some_and(|today| day < today);
     let late = if is_closed { late::booked_after(books, day)? } else { LateSums::new() };
     let read = |account: Option<&Account>| {
         let Some(account) = account.filter(|_| is_closed) else { return Ok(posted_totals(account)) };
-        let mut balance = posted(&opening_and_closing(books, account.id, None, date(day))?.1);
-        balance.include(&late.get(&account.id).copied().unwrap_or_default());
+        let mut balance = posted_debits_and_credits(
+            &opening_and_closing(books, account.id, None, to_business_date(day))?.1,
+        );
+        balance.add_totals(&late.get(&account.id).copied().unwrap_or_default());
         Ok(balance)
     };
     // A ledger without business dates has no fiscal years.
     let unclosed = if day == Day::MAX { BTreeMap::new() } else { unclosed_income(books, chart, rates, day)? };
     let mut all = Vec::new();
-    for mut position in positions_with(books, base_currency, &unclosed.keys().copied().collect(), &read)? {
+    for mut position in
+        read_currency_positions(books, base_currency, &unclosed.keys().copied().collect(), &read)?
+    {
         if let Some(earned) = unclosed.get(&position.ledger) {
-            position.position.include(&earned.amount);
-            position.equivalent.include(&earned.value.reversed());
+            position.position.add_totals(&earned.amount);
+            position.equivalent.add_totals(&earned.value.reversed());
         }
         all.push(revalue_position(position, rates, (day, is_closed))?);
     }
@@ -197,24 +203,26 @@ pub fn revaluation(
 
 fn revalue_position(
     position: CurrencyPosition,
-    rates: &Rates,
+    rates: &ExchangeRates,
     (day, is_closed): (Day, bool),
 ) -> Result<PositionRevaluation, AccountingError> {
     let base_currency = rates.base_currency();
-    let (side, amount) = position.position.net();
-    let value = Amount::new(rates.value(position.ledger, to_amount(amount)?, day)?);
+    let (side, amount) = position.position.net_balance();
+    let value = Amount::new(rates.to_base_currency(position.ledger, to_amount(amount)?, day)?);
     // A long position is a credit on the position account and a debit on its equivalent.
     let worth = if side == PostingSide::Credit {
-        DebitsAndCredits::of(value, Amount::ZERO)
+        DebitsAndCredits::from_amounts(value, Amount::ZERO)
     } else {
-        DebitsAndCredits::of(Amount::ZERO, value)
+        DebitsAndCredits::from_amounts(Amount::ZERO, value)
     };
     let mut change = worth;
-    change.include(&position.equivalent.reversed());
-    let (side, amount) = change.net();
+    change.add_totals(&position.equivalent.reversed());
+    let (side, amount) = change.net_balance();
     let amount = to_amount(amount)?;
-    let (equivalent, result) =
-        (internal::equivalent(position.ledger, base_currency), internal::revaluation(base_currency));
+    let (equivalent, result) = (
+        internal::equivalent_account(position.ledger, base_currency),
+        internal::revaluation_account(base_currency),
+    );
     let (debit, credit) =
         if side == PostingSide::Debit { (equivalent.id, result.id) } else { (result.id, equivalent.id) };
     // Concurrent revaluations read the same equivalent, so only one entry is posted.
@@ -227,13 +235,19 @@ fn revalue_position(
     ]);
     let entry = (amount > 0).then(|| {
         if is_closed {
-            late::entry(id, (debit, credit), (amount, base_currency.number()), day)
+            late::build_late_entry(id, (debit, credit), (amount, base_currency.number()), day)
         } else {
-            leg(id, (debit, credit), amount, base_currency.number(), internal::REVALUED)
+            build_leg(
+                id,
+                (debit, credit),
+                amount,
+                base_currency.number(),
+                internal::REVALUATION_TRANSFER_CODE,
+            )
         }
     });
     let result = (if side == PostingSide::Debit { PostingSide::Credit } else { PostingSide::Debit }, amount);
-    let (worth_side, worth) = worth.net();
+    let (worth_side, worth) = worth.net_balance();
     Ok(PositionRevaluation { position, market_value: (worth_side, to_amount(worth)?), result, entry })
 }
 
@@ -241,7 +255,7 @@ fn revalue_position(
 ///
 /// # Errors
 /// Returns an error if a ledger request fails or is rejected.
-pub fn revalue(
+pub fn post_revaluation(
     books: &dyn Connection,
     base_currency: Currency,
     revalued: &[PositionRevaluation],
@@ -250,9 +264,9 @@ pub fn revalue(
     if entries.is_empty() {
         return Ok(0);
     }
-    let mut accounts = vec![internal::revaluation(base_currency)];
+    let mut accounts = vec![internal::revaluation_account(base_currency)];
     accounts.extend(
-        revalued.iter().map(|revalued| internal::equivalent(revalued.position.ledger, base_currency)),
+        revalued.iter().map(|revalued| internal::equivalent_account(revalued.position.ledger, base_currency)),
     );
     open(books, &accounts)?;
     for outcome in books.create_transfers(&entries)? {
@@ -283,7 +297,7 @@ pub struct ExchangeOrder {
 
 /// A planned exchange, ready to post.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Exchange {
+pub struct PlannedExchange {
     /// The amount received, in minor units of the payee's currency.
     pub received: u128,
     /// The bank's margin, in minor units of the base currency.
@@ -294,7 +308,7 @@ pub struct Exchange {
     pub legs: Vec<Transfer>,
 }
 
-fn leg(
+fn build_leg(
     id: TransferId,
     (debit, credit): (AccountId, AccountId),
     amount: u128,
@@ -317,7 +331,7 @@ impl ExchangeOrder {
     ///
     /// # Errors
     /// Returns an error if a rate is missing or the amount is so small that nothing would be received.
-    pub fn plan(&self, rates: &Rates, day: Day) -> Result<Exchange, AccountingError> {
+    pub fn plan(&self, rates: &ExchangeRates, day: Day) -> Result<PlannedExchange, AccountingError> {
         let base_currency = rates.base_currency();
         let (from, to) = (self.payer.ledger.get(), self.payee.ledger.get());
         if from == to {
@@ -326,55 +340,61 @@ impl ExchangeOrder {
                 message!("error-use-fen-pay-for-payments-in-one"),
             ));
         }
-        let received = rates.exchanged(self.amount, (from, to), self.margin_ppm.min(PARTS), day)?;
+        let received =
+            rates.exchange_proceeds(self.amount, (from, to), self.margin_ppm.min(PARTS_PER_MILLION), day)?;
         if received == 0 {
             let message = "the amount is too small: nothing would be received";
             return Err(AccountingError::rejected(message, message!("error-specify-larger-amount")));
         }
-        let paid_value = rates.value(from, self.amount, day)?;
-        let value = rates.value(to, received, day)?;
+        let paid_value = rates.to_base_currency(from, self.amount, day)?;
+        let value = rates.to_base_currency(to, received, day)?;
         let margin = paid_value.checked_sub(value).ok_or_else(|| {
             AccountingError::rejected(
                 message!("error-value-received-would-exceed-value-paid"),
                 message!("error-check-rates-of-both-currencies"),
             )
         })?;
-        let mut exchange = Exchange { received, margin, open: Vec::new(), legs: Vec::new() };
+        let mut exchange = PlannedExchange { received, margin, open: Vec::new(), legs: Vec::new() };
         // On each side, the base-currency account is either the customer's account or a position's
         // equivalent.
         let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
         let source_equivalent = if is_sold {
-            internal::equivalent(from, base_currency)
+            internal::equivalent_account(from, base_currency)
         } else {
-            internal::equivalent(to, base_currency)
+            internal::equivalent_account(to, base_currency)
         };
         if is_sold {
-            exchange.open.extend([internal::position(from), source_equivalent]);
-            exchange.leg(self, (self.payer.id, internal::position(from).id), self.amount, from);
+            exchange.open.extend([internal::position_account(from), source_equivalent]);
+            exchange.add_linked_leg(
+                self,
+                (self.payer.id, internal::position_account(from).id),
+                self.amount,
+                from,
+            );
         } else {
             exchange.open.push(source_equivalent);
-            exchange.leg(self, (self.payer.id, source_equivalent.id), self.amount, from);
+            exchange.add_linked_leg(self, (self.payer.id, source_equivalent.id), self.amount, from);
         }
         if is_bought {
-            let target_equivalent = internal::equivalent(to, base_currency);
-            exchange.open.extend([internal::position(to), target_equivalent]);
+            let target_equivalent = internal::equivalent_account(to, base_currency);
+            exchange.open.extend([internal::position_account(to), target_equivalent]);
             if is_sold {
-                exchange.leg(
+                exchange.add_linked_leg(
                     self,
                     (source_equivalent.id, target_equivalent.id),
                     value,
                     base_currency.number(),
                 );
             }
-            exchange.leg(self, (internal::position(to).id, self.payee.id), received, to);
+            exchange.add_linked_leg(self, (internal::position_account(to).id, self.payee.id), received, to);
         } else {
-            exchange.leg(self, (source_equivalent.id, self.payee.id), received, to);
+            exchange.add_linked_leg(self, (source_equivalent.id, self.payee.id), received, to);
         }
         if margin > 0 {
-            exchange.open.push(internal::margin(base_currency));
-            exchange.leg(
+            exchange.open.push(internal::margin_account(base_currency));
+            exchange.add_linked_leg(
                 self,
-                (source_equivalent.id, internal::margin(base_currency).id),
+                (source_equivalent.id, internal::margin_account(base_currency).id),
                 margin,
                 base_currency.number(),
             );
@@ -386,9 +406,15 @@ impl ExchangeOrder {
     }
 }
 
-impl Exchange {
+impl PlannedExchange {
     /// Adds a leg that is linked to the next one.
-    fn leg(&mut self, order: &ExchangeOrder, sides: (AccountId, AccountId), amount: u128, ledger: u32) {
+    fn add_linked_leg(
+        &mut self,
+        order: &ExchangeOrder,
+        sides: (AccountId, AccountId),
+        amount: u128,
+        ledger: u32,
+    ) {
         let number = [u8::try_from(self.legs.len()).unwrap_or(u8::MAX)];
         let order_id_bytes = order.id.get().to_le_bytes();
         let id = if self.legs.is_empty() {
@@ -396,7 +422,7 @@ impl Exchange {
         } else {
             internal::colocated_transfer_id(order.payer.id, &[b"exchange", &order_id_bytes, &number])
         };
-        let leg = leg(id, sides, amount, ledger, internal::EXCHANGED);
+        let leg = build_leg(id, sides, amount, ledger, internal::EXCHANGE_TRANSFER_CODE);
         self.legs.push(Transfer { flags: TransferFlags::LINKED, user_data_128: order.id.get(), ..leg });
     }
 
@@ -448,7 +474,8 @@ pub fn reversal_chain(
     rejected_attempts: u64,
 ) -> Result<Option<Vec<Transfer>>, AccountingError> {
     let order = TransferId::new(leg.user_data_128);
-    let first = if leg.code.get() == internal::EXCHANGED { books.transfer(order)? } else { None };
+    let first =
+        if leg.code.get() == internal::EXCHANGE_TRANSFER_CODE { books.transfer(order)? } else { None };
     let Some(first) = first else { return Ok(None) };
     let (payer, order_id_bytes) = (first.debit_account_id, order.get().to_le_bytes());
     let other_leg_ids =
@@ -497,5 +524,5 @@ pub fn reversal_chain(
 /// Returns an error if the ledger request fails.
 pub fn rate_date(books: &dyn Connection) -> Result<Day, AccountingError> {
     // A ledger without business dates uses the latest rates.
-    Ok(today(books)?.unwrap_or(Day::MAX))
+    Ok(current_business_date(books)?.unwrap_or(Day::MAX))
 }

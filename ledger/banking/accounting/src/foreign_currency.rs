@@ -9,8 +9,10 @@ use crate::business_year::BusinessYear;
 use crate::chart::Chart;
 use crate::error::AccountingError;
 use crate::internal;
-use crate::rates::Rates;
-use crate::statements::{ChartTotals, balances, in_base_currency, income, totals};
+use crate::rates::ExchangeRates;
+use crate::statements::{
+    ChartTotals, balance_sheet_totals, chart_totals, in_base_currency, income_statement_totals,
+};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::Amount;
 use fen_connection::Connection;
@@ -26,7 +28,7 @@ use std::collections::BTreeMap;
 pub fn translated_income(
     connection: &dyn Connection,
     chart: &Chart,
-    rates: &Rates,
+    rates: &ExchangeRates,
     (first, last): (Day, Day),
 ) -> Result<ChartTotals, AccountingError> {
     let mut days: Vec<Day> = rates.change_dates().filter(|day| *day > first && *day <= last).collect();
@@ -45,14 +47,14 @@ pub fn translated_income(
 pub fn income_in_functional_currency(
     connection: &dyn Connection,
     chart: &Chart,
-    rates: &Rates,
+    rates: &ExchangeRates,
     (first, last): (Day, Day),
 ) -> Result<ChartTotals, AccountingError> {
     let functional_ledger = chart.currency.number();
-    let mut totals = income(connection, chart, first, last)?;
+    let mut totals = income_statement_totals(connection, chart, first, last)?;
     totals.retain(|(ledger, _), _| *ledger == functional_ledger);
     for ((_, chart_index), value) in translated_income(connection, chart, rates, (first, last))? {
-        totals.entry((functional_ledger, chart_index)).or_default().include(&value);
+        totals.entry((functional_ledger, chart_index)).or_default().add_totals(&value);
     }
     Ok(totals)
 }
@@ -66,21 +68,21 @@ pub fn income_in_functional_currency(
 pub fn balances_in_functional_currency(
     connection: &dyn Connection,
     chart: &Chart,
-    rates: &Rates,
+    rates: &ExchangeRates,
     day: Day,
 ) -> Result<ChartTotals, AccountingError> {
-    let mut totals = in_base_currency(&balances(connection, chart, day)?, rates, day)?;
-    let positions = chart.index_of(BalanceSource::Code(internal::EQUIVALENT));
+    let mut totals = in_base_currency(&balance_sheet_totals(connection, chart, day)?, rates, day)?;
+    let positions = chart.index_of(BalanceSource::Code(internal::EQUIVALENT_ACCOUNT_CODE));
     let Some((positions, functional_ledger)) = positions.zip(Some(chart.currency.number())) else {
         return Ok(totals);
     };
     for (ledger, earned) in unclosed_income(connection, chart, rates, day)? {
-        let mut difference = value(rates, ledger, &earned.amount, day)?.reversed();
-        difference.include(&earned.value);
+        let mut difference = translate_net_amount(rates, ledger, &earned.amount, day)?.reversed();
+        difference.add_totals(&earned.value);
         let result = chart.accounts.iter().position(|account| account.kind.is_profit_and_loss());
         if let Some(result) = result.filter(|_| !difference.is_balanced()) {
-            totals.entry((functional_ledger, result)).or_default().include(&difference);
-            totals.entry((functional_ledger, positions)).or_default().include(&difference.reversed());
+            totals.entry((functional_ledger, result)).or_default().add_totals(&difference);
+            totals.entry((functional_ledger, positions)).or_default().add_totals(&difference.reversed());
         }
     }
     Ok(totals)
@@ -105,7 +107,7 @@ pub struct UnclosedIncome {
 pub fn unclosed_income(
     connection: &dyn Connection,
     chart: &Chart,
-    rates: &Rates,
+    rates: &ExchangeRates,
     day: Day,
 ) -> Result<BTreeMap<u32, UnclosedIncome>, AccountingError> {
     let by_ledger = |totals: &ChartTotals| {
@@ -113,20 +115,21 @@ pub fn unclosed_income(
         let mut sums: BTreeMap<u32, DebitsAndCredits> = BTreeMap::new();
         for ((ledger, chart_index), sum) in totals {
             if *ledger != chart.currency.number() && is_result(*chart_index) {
-                sums.entry(*ledger).or_default().include(sum);
+                sums.entry(*ledger).or_default().add_totals(sum);
             }
         }
         sums.retain(|_, sum| !sum.is_balanced());
         sums
     };
-    let unclosed_balances = by_ledger(&totals(connection, chart, day)?);
+    let unclosed_balances = by_ledger(&chart_totals(connection, chart, day)?);
     let nets = |sums: &BTreeMap<u32, DebitsAndCredits>| -> Vec<(u32, _)> {
-        sums.iter().map(|(ledger, sum)| (*ledger, sum.net())).collect()
+        sums.iter().map(|(ledger, sum)| (*ledger, sum.net_balance())).collect()
     };
     let mut first = BusinessYear::containing(day, chart.year_begins).first;
     for _ in 0..YEARS_OPEN_MAX {
         if unclosed_balances.is_empty()
-            || nets(&by_ledger(&income(connection, chart, first, day)?)) == nets(&unclosed_balances)
+            || nets(&by_ledger(&income_statement_totals(connection, chart, first, day)?))
+                == nets(&unclosed_balances)
         {
             break;
         }
@@ -149,20 +152,20 @@ pub fn unclosed_income(
 fn add_period(
     connection: &dyn Connection,
     chart: &Chart,
-    rates: &Rates,
+    rates: &ExchangeRates,
     (first, changes, last): (Day, &[Day], Day),
     totals: &mut ChartTotals,
 ) -> Result<(), AccountingError> {
     let functional_ledger = chart.currency.number();
-    let mut earned = income(connection, chart, first, last)?;
+    let mut earned = income_statement_totals(connection, chart, first, last)?;
     earned.retain(|(ledger, _), _| *ledger != functional_ledger);
     if earned.is_empty() {
         return Ok(());
     }
     let Some(middle) = changes.get(changes.len() / 2) else {
         for ((ledger, chart_index), sum) in earned {
-            let value = value(rates, ledger, &sum, first)?;
-            totals.entry((ledger, chart_index)).or_default().include(&value);
+            let value = translate_net_amount(rates, ledger, &sum, first)?;
+            totals.entry((ledger, chart_index)).or_default().add_totals(&value);
         }
         return Ok(());
     };
@@ -174,13 +177,13 @@ fn add_period(
 
 /// Translates a net amount into the functional currency, keeping its side. Days before a currency's first
 /// rate use that first rate.
-pub(crate) fn value(
-    rates: &Rates,
+pub(crate) fn translate_net_amount(
+    rates: &ExchangeRates,
     ledger: u32,
     sum: &DebitsAndCredits,
     day: Day,
 ) -> Result<DebitsAndCredits, AccountingError> {
-    let (side, amount) = sum.net();
+    let (side, amount) = sum.net_balance();
     let amount = amount.get().ok_or_else(|| {
         AccountingError::rejected(
             "a total is too large to represent as an amount",
@@ -188,9 +191,9 @@ pub(crate) fn value(
         )
     })?;
     let day = rates.first_rate_date(ledger).map_or(day, |first| first.max(day));
-    let value = Amount::new(rates.value(ledger, amount, day)?);
+    let value = Amount::new(rates.to_base_currency(ledger, amount, day)?);
     Ok(match side {
-        PostingSide::Debit => DebitsAndCredits::of(value, Amount::ZERO),
-        PostingSide::Credit => DebitsAndCredits::of(Amount::ZERO, value),
+        PostingSide::Debit => DebitsAndCredits::from_amounts(value, Amount::ZERO),
+        PostingSide::Credit => DebitsAndCredits::from_amounts(Amount::ZERO, value),
     })
 }

@@ -24,22 +24,22 @@ use sha2::{Digest, Sha256};
 
 /// The code of the accounts that offset loan income and expense in a year-end close, and of closing
 /// transfers.
-pub const CLOSING: u16 = 9_900;
+pub const CLOSING_CODE: u16 = 9_900;
 /// The code of revaluation transfers.
-pub const REVALUED: u16 = 9_901;
+pub const REVALUATION_TRANSFER_CODE: u16 = 9_901;
 /// The code of currency exchange transfers.
-pub const EXCHANGED: u16 = fen_book::transfer::EXCHANGE_CODE;
+pub const EXCHANGE_TRANSFER_CODE: u16 = fen_book::transfer::EXCHANGE_CODE;
 /// The code of foreign-currency position accounts.
-pub const POSITION: u16 = 9_910;
+pub const POSITION_ACCOUNT_CODE: u16 = 9_910;
 /// The code of the accounts for the base-currency equivalents of the positions.
-pub const EQUIVALENT: u16 = 9_911;
+pub const EQUIVALENT_ACCOUNT_CODE: u16 = 9_911;
 /// The code of the accounts for revaluation gains and losses.
-pub const REVALUATION: u16 = 9_912;
+pub const REVALUATION_ACCOUNT_CODE: u16 = 9_912;
 /// The code of the accounts for the bank's exchange margin.
-pub const MARGIN: u16 = 9_913;
+pub const MARGIN_ACCOUNT_CODE: u16 = 9_913;
 
-const ONES: u128 = 0xffff_ffff_ffff_ffff;
-const MARK: u128 = 0xfe;
+const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
+const INTERNAL_ID_MARKER: u128 = 0xfe;
 
 /// Account purposes. These numbers are embedded in ids and must never change.
 mod purpose {
@@ -47,62 +47,73 @@ mod purpose {
     pub(super) const EQUIVALENT: u128 = 2;
     pub(super) const REVALUATION: u128 = 3;
     pub(super) const MARGIN: u128 = 4;
-    pub(super) const RETAINED: u128 = 5;
+    pub(super) const RETAINED_EARNINGS: u128 = 5;
     pub(super) const CLOSING: u128 = 6;
 }
 
 fn id(purpose: u128, bits: u128) -> AccountId {
-    AccountId::new(ONES << 64 | (bits << 12 & ONES) | purpose << 8 | MARK)
+    AccountId::new(
+        LOW_64_BITS_MASK << 64 | (bits << 12 & LOW_64_BITS_MASK) | purpose << 8 | INTERNAL_ID_MARKER,
+    )
 }
 
-fn account(id: AccountId, ledger: u32, code: u16) -> Account {
+fn build_account(id: AccountId, ledger: u32, code: u16) -> Account {
     Account { id, ledger: LedgerCode::new(ledger), code: Code::new(code), ..Account::default() }
 }
 
 /// Returns the position account of a foreign currency. It has a credit balance if the bank holds more of the
 /// currency than it owes.
-pub fn position(foreign: u32) -> Account {
-    account(id(purpose::POSITION, foreign.into()), foreign, POSITION)
+pub fn position_account(foreign: u32) -> Account {
+    build_account(id(purpose::POSITION, foreign.into()), foreign, POSITION_ACCOUNT_CODE)
 }
 
 /// Returns the account for the cost of a position in the base currency.
-pub fn equivalent(foreign: u32, base_currency: Currency) -> Account {
-    account(id(purpose::EQUIVALENT, foreign.into()), base_currency.number(), EQUIVALENT)
+pub fn equivalent_account(foreign: u32, base_currency: Currency) -> Account {
+    build_account(id(purpose::EQUIVALENT, foreign.into()), base_currency.number(), EQUIVALENT_ACCOUNT_CODE)
 }
 
 /// Returns the account for revaluation gains and losses.
-pub fn revaluation(base_currency: Currency) -> Account {
-    account(id(purpose::REVALUATION, base_currency.number().into()), base_currency.number(), REVALUATION)
+pub fn revaluation_account(base_currency: Currency) -> Account {
+    build_account(
+        id(purpose::REVALUATION, base_currency.number().into()),
+        base_currency.number(),
+        REVALUATION_ACCOUNT_CODE,
+    )
 }
 
 /// Returns the account for the bank's exchange margin.
-pub fn margin(base_currency: Currency) -> Account {
-    account(id(purpose::MARGIN, base_currency.number().into()), base_currency.number(), MARGIN)
+pub fn margin_account(base_currency: Currency) -> Account {
+    build_account(
+        id(purpose::MARGIN, base_currency.number().into()),
+        base_currency.number(),
+        MARGIN_ACCOUNT_CODE,
+    )
 }
 
 /// Returns the retained earnings account for a bank that has none of its own.
-pub fn retained(base_currency: Currency, code: u16) -> Account {
-    account(id(purpose::RETAINED, base_currency.number().into()), base_currency.number(), code)
+pub fn fallback_retained_account(base_currency: Currency, code: u16) -> Account {
+    build_account(id(purpose::RETAINED_EARNINGS, base_currency.number().into()), base_currency.number(), code)
 }
 
 /// Returns whether this is a loan or deposit control account, which only the book itself posts to.
 pub fn is_control(account: &Account) -> bool {
-    account.id.get() >> 64 == ONES && (CONTROL_CODE..CLOSING).contains(&account.code.get())
+    account.id.get() >> 64 == LOW_64_BITS_MASK && (CONTROL_CODE..CLOSING_CODE).contains(&account.code.get())
 }
 
 /// Returns the account that offsets a control account in a year-end close.
-pub fn closing(control: &Account) -> Account {
-    let bits = hash(&[b"closing account", &control.id.get().to_le_bytes()]) >> 76;
-    let account = account(id(purpose::CLOSING, bits), control.ledger.get(), CLOSING);
+pub fn closing_account(control: &Account) -> Account {
+    let bits = hash_id_parts(&[b"closing account", &control.id.get().to_le_bytes()]) >> 76;
+    let account = build_account(id(purpose::CLOSING, bits), control.ledger.get(), CLOSING_CODE);
     Account { user_data_128: control.id.get(), user_data_64: u64::from(control.code.get()), ..account }
 }
 
 /// Returns the id and code of the control account that a closing account offsets.
 pub fn offset_control_account(account: &Account) -> Option<(AccountId, u16)> {
-    let is_closing_id =
-        account.id.get() >> 64 == ONES && account.id.get() & 0xfff == purpose::CLOSING << 8 | MARK;
+    let is_closing_id = account.id.get() >> 64 == LOW_64_BITS_MASK
+        && account.id.get() & 0xfff == purpose::CLOSING << 8 | INTERNAL_ID_MARKER;
     let code = u16::try_from(account.user_data_64).ok()?;
-    (is_closing_id && account.code.get() == CLOSING).then(|| (AccountId::new(account.user_data_128), code))
+    (is_closing_id && account.code.get() == CLOSING_CODE)
+        .then(|| (AccountId::new(account.user_data_128), code))
 }
 
 /// The kind of an internal general ledger account.
@@ -138,9 +149,9 @@ impl AccountKind {
 
 /// Returns the kind of an internal general ledger account, with the foreign currency's number for a position or
 /// its cost. Returns `None` for any other account.
-pub fn classify(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
-    let lower = id.get() & ONES;
-    if id.get() >> 64 != ONES || lower & 0xff != MARK {
+pub fn classify_account(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
+    let lower = id.get() & LOW_64_BITS_MASK;
+    if id.get() >> 64 != LOW_64_BITS_MASK || lower & 0xff != INTERNAL_ID_MARKER {
         return None;
     }
     let currency = u32::try_from(lower >> 12).ok();
@@ -149,7 +160,7 @@ pub fn classify(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
         purpose::EQUIVALENT => Some((AccountKind::Equivalent, currency)),
         purpose::REVALUATION => Some((AccountKind::Revaluation, None)),
         purpose::MARGIN => Some((AccountKind::Margin, None)),
-        purpose::RETAINED => Some((AccountKind::Retained, None)),
+        purpose::RETAINED_EARNINGS => Some((AccountKind::Retained, None)),
         purpose::CLOSING => Some((AccountKind::Closing, None)),
         _ => None,
     }
@@ -158,16 +169,16 @@ pub fn classify(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
 /// Returns the purpose of an internal general ledger transfer, or `None` for any other code.
 pub const fn transfer_name(code: u16) -> Option<&'static str> {
     match code {
-        CLOSING => Some("year-end close"),
-        REVALUED => Some("revaluation"),
-        EXCHANGED => Some("exchange"),
+        CLOSING_CODE => Some("year-end close"),
+        REVALUATION_TRANSFER_CODE => Some("revaluation"),
+        EXCHANGE_TRANSFER_CODE => Some("exchange"),
         LATE_ENTRY_CODE => Some("late entry"),
         fen_book::voucher::VOUCHER_CODE => Some("journal voucher"),
         _ => None,
     }
 }
 
-fn hash(parts: &[&[u8]]) -> u128 {
+fn hash_id_parts(parts: &[&[u8]]) -> u128 {
     let mut hasher = Sha256::new();
     hasher.update(b"fen general ledger 1");
     for part in parts {
@@ -183,15 +194,15 @@ fn hash(parts: &[&[u8]]) -> u128 {
 /// Derives a deterministic transfer id from the transfer's purpose. The id is never in the bank's reserved
 /// range.
 pub fn transfer_id(parts: &[&[u8]]) -> TransferId {
-    TransferId::new(hash(parts) >> 1)
+    TransferId::new(hash_id_parts(parts) >> 1)
 }
 
 /// Derives a deterministic id for a transfer between two internal accounts. The id routes it to the shard of
 /// a customer's account, so that it can be linked with a transfer of that account.
 pub fn colocated_transfer_id(customer: AccountId, parts: &[&[u8]]) -> TransferId {
-    let upper = hash(parts) >> 65;
+    let upper = hash_id_parts(parts) >> 65;
     let id = customer.get();
-    let customer = if id >> 64 == 0 { id & ONES } else { id >> 64 };
+    let customer = if id >> 64 == 0 { id & LOW_64_BITS_MASK } else { id >> 64 };
     // Such a transfer is routed like the customer whose number is the XOR of the two halves of its id: see
     // `fen_book::home::path`.
     TransferId::new(upper << 64 | (upper ^ customer))
@@ -208,14 +219,14 @@ mod tests {
     #[test]
     fn internal_account_ids_are_distinct() {
         let base_currency = Currency::from_code("CNY").unwrap();
-        let control = account(control_account(7, Role::InterestIncome), 156, 9_004);
-        let closing = closing(&control);
+        let control = build_account(control_account(7, Role::InterestIncome), 156, 9_004);
+        let closing = closing_account(&control);
         let all = [
-            position(840),
-            equivalent(840, base_currency),
-            revaluation(base_currency),
-            margin(base_currency),
-            retained(base_currency, 1),
+            position_account(840),
+            equivalent_account(840, base_currency),
+            revaluation_account(base_currency),
+            margin_account(base_currency),
+            fallback_retained_account(base_currency, 1),
             closing,
         ];
         let ids: BTreeSet<u128> = all.iter().map(|account| account.id.get()).collect();
@@ -229,13 +240,17 @@ mod tests {
             [false, false, false, false, false, true]
         );
         assert_eq!(offset_control_account(&closing), Some((control.id, 9_004)));
-        assert!(is_control(&control) && !is_control(&closing) && !is_control(&position(840)));
-        assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids must never change");
-        let kinds = all.map(|account| classify(account.id).unwrap());
+        assert!(is_control(&control) && !is_control(&closing) && !is_control(&position_account(840)));
+        assert_eq!(
+            position_account(840).id.get(),
+            LOW_64_BITS_MASK << 64 | 0x0034_81fe,
+            "ids must never change"
+        );
+        let kinds = all.map(|account| classify_account(account.id).unwrap());
         assert_eq!(kinds[..2], [(AccountKind::Position, Some(840)), (AccountKind::Equivalent, Some(840))]);
         let names = kinds.map(|(kind, _)| kind.name());
         assert_eq!(names[2..5], ["revaluation gains and losses", "exchange margin", "retained earnings"]);
-        assert_eq!(classify(control.id), None);
+        assert_eq!(classify_account(control.id), None);
     }
 
     #[test]
@@ -249,8 +264,9 @@ mod tests {
             };
             let (customer, base_currency) = (AccountId::new(customer), Currency::from_code("CNY").unwrap());
             let id = colocated_transfer_id(customer, &[b"leg"]);
-            let internal = transfer(equivalent(840, base_currency).id, margin(base_currency).id, id);
-            let customer_transfer = transfer(customer, margin(base_currency).id, TransferId::new(1));
+            let internal =
+                transfer(equivalent_account(840, base_currency).id, margin_account(base_currency).id, id);
+            let customer_transfer = transfer(customer, margin_account(base_currency).id, TransferId::new(1));
             assert_eq!(path(&internal), path(&customer_transfer));
         }
     }

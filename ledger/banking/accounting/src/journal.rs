@@ -10,9 +10,9 @@
 
 mod cross_shard;
 
-use crate::balances::{BalanceSource, accounts, is_posting};
+use crate::balances::{BalanceSource, accounts_with_code, is_posting};
 use crate::chart::Chart;
-use crate::days::{date, ensure_closed};
+use crate::days::{ensure_closed, to_business_date};
 use crate::error::AccountingError;
 use crate::late;
 use crate::statements::chart_index;
@@ -89,7 +89,7 @@ impl DayJournal {
     pub fn lines<'a>(&self, chart: &'a Chart) -> Vec<JournalLine<'a>> {
         let mut lines = Vec::with_capacity(self.entries.len() * 2);
         let inter_branch =
-            chart.between_branches.as_deref().and_then(|number| chart.with_number(number).next());
+            chart.between_branches.as_deref().and_then(|number| chart.accounts_with_number(number).next());
         for (index, entry) in self.entries.iter().enumerate() {
             let (debited, credited) = (&chart.accounts[entry.debit], &chart.accounts[entry.credit]);
             let zero = Total::default();
@@ -140,11 +140,16 @@ struct JournalTally {
 /// # Errors
 /// Returns an [`AccountingError`] if the day is not closed, an account is not mapped in the chart, history is
 /// corrupt, or the journal does not agree with the trial balance.
-pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal, AccountingError> {
+pub fn build_day_journal(
+    books: &dyn Connection,
+    chart: &Chart,
+    day: Day,
+) -> Result<DayJournal, AccountingError> {
     ensure_closed(books, day)?;
     let (mut tally, has_clearing) = read_day(books, chart, day, true)?;
-    let opening = day.plus_days(-1).map(|before| totals(books, before)).transpose()?.unwrap_or_default();
-    let closing = totals(books, day)?;
+    let opening =
+        day.plus_days(-1).map(|before| trial_balance_totals(books, before)).transpose()?.unwrap_or_default();
+    let closing = trial_balance_totals(books, day)?;
     if let Err(mismatch) = tally.check_against(&opening, &closing, false) {
         // On a day that was closed before behaviour version 6, the trial balance counts both records of a
         // cross-shard transfer, and so does the journal.
@@ -165,7 +170,7 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
 /// Returns whether the totals include clearing accounts, which the trial balance of the next day may net.
 fn has_clearing_accounts(books: &dyn Connection, totals: &CodeTotals) -> Result<bool, AccountingError> {
     for (ledger, code) in totals.keys().filter(|(_, code)| *code == CLEARING_CODE) {
-        if accounts(books, *ledger, *code)?.iter().any(|account| is_clearing(account.id)) {
+        if accounts_with_code(books, *ledger, *code)?.iter().any(|account| is_clearing(account.id)) {
             return Ok(true);
         }
     }
@@ -179,7 +184,7 @@ fn read_day(
     day: Day,
     pairs_legs: bool,
 ) -> Result<(JournalTally, bool), AccountingError> {
-    let period = Period::Booked { first: date(day), last: date(day) };
+    let period = Period::Booked { first: to_business_date(day), last: to_business_date(day) };
     let request = ExportRequest { period, ..ExportRequest::default() };
     let (mut tally, mut legs, mut after) = (JournalTally::default(), UnpairedLegs::default(), None);
     loop {
@@ -188,22 +193,23 @@ fn read_day(
             return Err(AccountingError::Corrupt(page.errors.join("; ")));
         }
         let postings = page.lines.iter().map(|(_, line)| line.record).filter(is_posting);
-        let records: Vec<Transfer> =
-            postings.filter_map(|record| if pairs_legs { legs.pair(record) } else { Some(record) }).collect();
-        tally.add_all(books, chart, day, &records)?;
+        let records: Vec<Transfer> = postings
+            .filter_map(|record| if pairs_legs { legs.pair_posting(record) } else { Some(record) })
+            .collect();
+        tally.add_transfers(books, chart, day, &records)?;
         after = page.next;
         if after.is_none() {
             break;
         }
     }
     let has_clearing = legs.has_seen_any;
-    tally.add_all(books, chart, day, &legs.into_rest())?;
+    tally.add_transfers(books, chart, day, &legs.into_rest())?;
     Ok((tally, has_clearing))
 }
 
 /// Returns the totals of the trial balance at the end of a day.
-fn totals(books: &dyn Connection, day: Day) -> Result<CodeTotals, AccountingError> {
-    let lines = books.trial_balance(Some(date(day)))?;
+fn trial_balance_totals(books: &dyn Connection, day: Day) -> Result<CodeTotals, AccountingError> {
+    let lines = books.trial_balance(Some(to_business_date(day)))?;
     let sum = |line: &fen_ledger::reports::TrialBalanceLine| DebitsAndCredits {
         debits: line.debits,
         credits: line.credits,
@@ -242,13 +248,13 @@ impl JournalTally {
             let account = account.ok_or_else(|| {
                 AccountingError::Corrupt(format!("account {} has entries but cannot be found", id.get()))
             })?;
-            let chart_index = chart_index(chart, BalanceSource::of(&account))?;
+            let chart_index = chart_index(chart, BalanceSource::from_account(&account))?;
             self.accounts.insert(*id, JournalAccount { code: account.code.get(), chart_index });
         }
         Ok(())
     }
 
-    fn add_all(
+    fn add_transfers(
         &mut self,
         books: &dyn Connection,
         chart: &Chart,
@@ -257,12 +263,12 @@ impl JournalTally {
     ) -> Result<(), AccountingError> {
         self.load_accounts(books, chart, records)?;
         for record in records {
-            self.add(record, late::effective_date(record).unwrap_or(day));
+            self.add_transfer(record, late::effective_date(record).unwrap_or(day));
         }
         Ok(())
     }
 
-    fn add(&mut self, record: &Transfer, effective_date: Day) {
+    fn add_transfer(&mut self, record: &Transfer, effective_date: Day) {
         let [debit, credit] =
             [record.debit_account_id, record.credit_account_id].map(|id| self.accounts[&id]);
         let ledger = record.ledger.get();
@@ -287,14 +293,14 @@ impl JournalTally {
                 [&self.by_code, opening, closing].map(|sums| sums.get(key).copied().unwrap_or_default());
             if has_clearing && key.1 == CLEARING_CODE {
                 let mut rest = DebitsAndCredits { debits: closing.credits, credits: closing.debits };
-                rest.include(&opening);
-                rest.include(&journal);
+                rest.add_totals(&opening);
+                rest.add_totals(&journal);
                 if rest.debits == rest.credits {
                     continue;
                 }
             }
             let balance = closing
-                .since(&opening)
+                .movement_since(&opening)
                 .ok_or_else(|| mismatch_error(*key, "the trial balance totals decreased during the day"))?;
             if journal != balance {
                 let detail = format!(

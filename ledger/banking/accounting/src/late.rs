@@ -7,7 +7,7 @@
 //! date: a late entry appears in the journal of the day it was booked, with its effective date.
 
 use crate::balances::is_posting;
-use crate::days::{date, today};
+use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::sum::DebitsAndCredits;
 use fen_book::purpose::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
@@ -25,7 +25,7 @@ pub const REFERENCE: u128 = LATE_ENTRY_REFERENCE;
 pub type LateSums = BTreeMap<AccountId, DebitsAndCredits>;
 
 /// Builds a late entry.
-pub fn entry(
+pub fn build_late_entry(
     id: TransferId,
     (debit, credit): (AccountId, AccountId),
     (amount, ledger): (u128, u32),
@@ -56,7 +56,9 @@ pub fn effective_date(entry: &Transfer) -> Option<Day> {
 /// Returns an error if the ledger does not respond or history is corrupt.
 pub fn booked_after(books: &dyn Connection, day: Day) -> Result<LateSums, AccountingError> {
     let mut sums = LateSums::new();
-    let (Some(next), Some(today)) = (day.plus_days(1), today(books)?) else { return Ok(sums) };
+    let (Some(next), Some(today)) = (day.plus_days(1), current_business_date(books)?) else {
+        return Ok(sums);
+    };
     if next > today {
         return Ok(sums);
     }
@@ -66,7 +68,7 @@ pub fn booked_after(books: &dyn Connection, day: Day) -> Result<LateSums, Accoun
         limit: FOUND_MAX,
         ..TransferSearch::default()
     };
-    let period = Period::Booked { first: date(next), last: date(today) };
+    let period = Period::Booked { first: to_business_date(next), last: to_business_date(today) };
     let mut cursor = None;
     loop {
         let (found, next) = books.find_transfers(search.clone(), period, cursor)?;

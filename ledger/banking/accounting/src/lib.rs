@@ -7,7 +7,7 @@
 //! | task | API |
 //! |---|---|
 //! | check that everything in the ledger is mapped exactly once | [`Chart::parse`], [`Chart::unmapped_sources`] |
-//! | export a day to the accounting system | [`journal::day`] |
+//! | export a day to the accounting system | [`journal::build_day_journal`] |
 //! | balance sheet, income statement, and drill-down into an amount | [`statements`] |
 //! | year-end close | [`close`] |
 //! | those statements with the chart's account names | [`named`] |

@@ -55,7 +55,7 @@ pub fn balance_sheet(
 ) -> Result<Vec<FinancialStatement>, AccountingError> {
     ensure_not_future(books, as_of)?;
     let kinds = [AccountKind::Asset, AccountKind::Liability, AccountKind::Equity];
-    present(&statements::balances(books, chart, as_of)?, chart, &kinds)
+    build_financial_statements(&statements::balance_sheet_totals(books, chart, as_of)?, chart, &kinds)
 }
 
 /// Returns the income statements from `first` to `last`.
@@ -69,25 +69,28 @@ pub fn income_statement(
     last: Day,
 ) -> Result<Vec<FinancialStatement>, AccountingError> {
     if first > last {
-        return Err(ConnectionError::invalid(format!("the period from {first} to {last} is empty")).into());
+        return Err(
+            ConnectionError::invalid_request(format!("the period from {first} to {last} is empty")).into()
+        );
     }
     ensure_not_future(books, last)?;
-    present(
-        &statements::income(books, chart, first, last)?,
+    build_financial_statements(
+        &statements::income_statement_totals(books, chart, first, last)?,
         chart,
         &[AccountKind::Income, AccountKind::Expense],
     )
 }
 
 /// Returns a net balance that is positive on one side.
-fn signed(sum: &DebitsAndCredits, is_debit: bool) -> Result<i128, AccountingError> {
-    let (side, amount) = sum.net();
+fn signed_net_balance(sum: &DebitsAndCredits, is_debit: bool) -> Result<i128, AccountingError> {
+    let (side, amount) = sum.net_balance();
     let amount = amount.get().and_then(|amount| i128::try_from(amount).ok());
-    let amount = amount.ok_or_else(|| ConnectionError::invalid("a total exceeds 127 bits: use `fen gl`"))?;
+    let amount =
+        amount.ok_or_else(|| ConnectionError::invalid_request("a total exceeds 127 bits: use `fen gl`"))?;
     Ok(if (side == PostingSide::Debit) == is_debit { amount } else { -amount })
 }
 
-fn present(
+fn build_financial_statements(
     totals: &ChartTotals,
     chart: &Chart,
     kinds: &[AccountKind],
@@ -99,7 +102,7 @@ fn present(
         let accounts: Vec<_> = in_ledger.map(|((_, index), sum)| (&chart.accounts[*index], sum)).collect();
         let mut result = DebitsAndCredits::default();
         for (_, sum) in accounts.iter().filter(|(account, _)| account.kind.is_profit_and_loss()) {
-            result.include(sum);
+            result.add_totals(sum);
         }
         let mut sections = Vec::new();
         for &kind in kinds {
@@ -107,13 +110,13 @@ fn present(
             for (account, sum) in
                 accounts.iter().filter(|(account, sum)| account.kind == kind && !sum.is_balanced())
             {
-                total.include(sum);
-                let amount = signed(sum, kind.is_debit())?;
+                total.add_totals(sum);
+                let amount = signed_net_balance(sum, kind.is_debit())?;
                 lines.push(NamedLine { number: account.number.clone(), name: account.name.clone(), amount });
             }
-            sections.push(Section { kind, lines, total: signed(&total, kind.is_debit())? });
+            sections.push(Section { kind, lines, total: signed_net_balance(&total, kind.is_debit())? });
         }
-        statements.push(FinancialStatement { ledger, sections, result: signed(&result, false)? });
+        statements.push(FinancialStatement { ledger, sections, result: signed_net_balance(&result, false)? });
     }
     Ok(statements)
 }

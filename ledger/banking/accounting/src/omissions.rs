@@ -5,10 +5,10 @@ use crate::balances::BalanceSource;
 use crate::business_year::BusinessYear;
 use crate::chart::{AccountKind, Chart};
 use crate::error::AccountingError;
-use crate::exchange::{positions, revaluation};
+use crate::exchange::{currency_positions, plan_revaluation};
 use crate::internal;
-use crate::rates::Rates;
-use crate::statements::balances;
+use crate::rates::ExchangeRates;
+use crate::statements::balance_sheet_totals;
 use crate::sum::PostingSide;
 use fen_book::loan::control::Role;
 use fen_connection::Connection;
@@ -17,7 +17,7 @@ use std::fmt;
 
 /// A likely omission at the end of a period.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Omission {
+pub enum PeriodEndOmission {
     /// A position was not carried at its value on the last day of the period.
     Revaluation {
         /// The foreign currency.
@@ -47,7 +47,7 @@ pub enum Omission {
     },
 }
 
-impl fmt::Display for Omission {
+impl fmt::Display for PeriodEndOmission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Revaluation { ledger, base_currency, day, result: (side, amount) } => {
@@ -83,15 +83,15 @@ impl fmt::Display for Omission {
 pub fn check_period_end(
     books: &dyn Connection,
     chart: &Chart,
-    rates: Option<&Rates>,
+    rates: Option<&ExchangeRates>,
     BusinessYear { last, .. }: BusinessYear,
-) -> Result<Vec<Omission>, AccountingError> {
+) -> Result<Vec<PeriodEndOmission>, AccountingError> {
     let mut omissions = Vec::new();
     if let Some(rates) = rates {
-        for revalued in revaluation(books, chart, rates, last)? {
+        for revalued in plan_revaluation(books, chart, rates, last)? {
             if revalued.entry.is_some() {
                 let (ledger, base_currency) = (revalued.position.ledger, chart.currency.number());
-                omissions.push(Omission::Revaluation {
+                omissions.push(PeriodEndOmission::Revaluation {
                     ledger,
                     base_currency,
                     day: last,
@@ -100,25 +100,30 @@ pub fn check_period_end(
             }
         }
     } else {
-        let open =
-            positions(books, chart.currency)?.into_iter().filter(|position| !position.position.is_balanced());
+        let open = currency_positions(books, chart.currency)?
+            .into_iter()
+            .filter(|position| !position.position.is_balanced());
         let ledgers: Vec<u32> = open.map(|position| position.ledger).collect();
         if !ledgers.is_empty() {
-            omissions.push(Omission::Rates { ledgers });
+            omissions.push(PeriodEndOmission::Rates { ledgers });
         }
     }
-    omissions.extend(differences(books, chart, last)?);
+    omissions.extend(find_balance_anomalies(books, chart, last)?);
     Ok(omissions)
 }
 
 /// Finds money in transit that never arrived, and accounts whose balance is on the abnormal side for their
 /// kind.
-fn differences(books: &dyn Connection, chart: &Chart, day: Day) -> Result<Vec<Omission>, AccountingError> {
+fn find_balance_anomalies(
+    books: &dyn Connection,
+    chart: &Chart,
+    day: Day,
+) -> Result<Vec<PeriodEndOmission>, AccountingError> {
     // These may be on either side: allowances offset assets, positions are long or short, loan participants
     // may owe or be owed, and borrowers may pay interest before it is earned.
     let is_two_sided = |index: usize| {
         let account = &chart.accounts[index];
-        let is_position_account = [internal::POSITION, internal::EQUIVALENT]
+        let is_position_account = [internal::POSITION_ACCOUNT_CODE, internal::EQUIVALENT_ACCOUNT_CODE]
             .iter()
             .any(|code| chart.index_of(BalanceSource::Code(*code)) == Some(index));
         is_position_account
@@ -129,16 +134,16 @@ fn differences(books: &dyn Connection, chart: &Chart, day: Day) -> Result<Vec<Om
             })
     };
     let mut omissions = Vec::new();
-    for ((ledger, index), sum) in balances(books, chart, day)? {
+    for ((ledger, index), sum) in balance_sheet_totals(books, chart, day)? {
         let account = &chart.accounts[index];
-        let (side, amount) = sum.net();
+        let (side, amount) = sum.net_balance();
         let is_normal_side = (side == PostingSide::Debit) == account.kind.is_debit();
         let is_checked_kind = matches!(account.kind, AccountKind::Asset | AccountKind::Liability);
         if sum.is_balanced() || is_normal_side || !is_checked_kind || is_two_sided(index) {
             continue;
         }
         let amount = amount.get().unwrap_or(u128::MAX);
-        omissions.push(Omission::Difference { account: account.title(), ledger, side, amount });
+        omissions.push(PeriodEndOmission::Difference { account: account.title(), ledger, side, amount });
     }
     Ok(omissions)
 }

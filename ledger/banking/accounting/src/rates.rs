@@ -10,7 +10,8 @@ use crate::error::AccountingError;
 use fen_messages::message;
 use fen_payments::rows::parse_date;
 use fen_tabular::{
-    AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableRow, canonical_name, plain_number,
+    AmountFormat, SeparatorDetector, Separators, TableConfig, TableReader, TableRow, canonical_name,
+    parse_formatted_integer,
 };
 use fen_terms::{Currency, Day};
 use num_bigint::BigUint;
@@ -18,10 +19,10 @@ use std::collections::HashMap;
 use std::path::Path;
 
 /// The number of decimal places in a stored rate.
-const DECIMALS: u8 = 9;
+const RATE_DECIMALS: u8 = 9;
 
 /// The denominator of a margin: margins are in parts per million.
-pub const PARTS: u128 = 1_000_000;
+pub const PARTS_PER_MILLION: u128 = 1_000_000;
 
 /// Names that banks use for the column with the number of units.
 const PER_COLUMN_NAMES: [&str; 14] = [
@@ -46,7 +47,7 @@ const QUOTATION_UNITS: [&str; 5] = ["10", "100", "1000", "10000", "100000"];
 
 /// The price of a foreign currency on a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Rate {
+pub struct ExchangeRate {
     /// The foreign currency.
     pub currency: Currency,
     /// The date of the rate; `None` if the file gives none.
@@ -59,13 +60,13 @@ pub struct Rate {
 
 /// A table of exchange rates. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Rates {
+pub struct ExchangeRates {
     base_currency: Currency,
-    rates: Vec<Rate>,
+    rates: Vec<ExchangeRate>,
 }
 
 /// Divides the product of `numerator` by the product of `denominator`, rounding either half to even or down.
-fn ratio(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Option<u128> {
+fn divide_products(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Option<u128> {
     let product =
         |factors: &[u128]| factors.iter().fold(BigUint::from(1_u8), |product, factor| product * *factor);
     let (numerator, denominator) = (product(numerator), product(denominator));
@@ -78,11 +79,11 @@ fn ratio(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Opt
     u128::try_from(quotient + u8::from(round_up)).ok()
 }
 
-fn units(currency: Currency) -> u128 {
+fn minor_units_per_major(currency: Currency) -> u128 {
     10_u128.pow(u32::from(currency.decimals()))
 }
 
-impl Rates {
+impl ExchangeRates {
     /// Parses a table with the columns `currency` and `rate`, and optionally `per` and `date`.
     ///
     /// # Errors
@@ -96,10 +97,10 @@ impl Rates {
             allow_short_rows: true,
             ..TableConfig::default()
         };
-        let mut table = Table::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
+        let mut table = TableReader::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
         let mut column_indexes = [None; 4];
         for (index, column) in column_indexes.iter_mut().zip(columns) {
-            *index = table.column(column).map_err(|error| single_error(error.to_string()))?;
+            *index = table.find_column(column).map_err(|error| single_error(error.to_string()))?;
         }
         if column_indexes[2].is_none() {
             column_indexes[2] = units_column(bytes, &form, table.header());
@@ -110,13 +111,14 @@ impl Rates {
             ));
         };
         // If no rate reveals the decimal separator, assume a comma in a semicolon-delimited file.
-        let default_separators = Separators::of(if table.delimiter() == b',' { '.' } else { ',' });
+        let default_separators =
+            Separators::from_decimal_separator(if table.delimiter() == b',' { '.' } else { ',' });
         let separators = detect_separators(bytes, &form, column_indexes[1])?.unwrap_or(default_separators);
         let unknown: Vec<(usize, String)> = table.header().iter().cloned().enumerate().collect();
         let unknown: Vec<_> =
             unknown.into_iter().filter(|(column, _)| !column_indexes.contains(&Some(*column))).collect();
-        let (mut rates, mut errors) = (Vec::<Rate>::new(), Vec::new());
-        let mut lines: HashMap<(u32, Option<Day>), (Rate, u64)> = HashMap::new();
+        let (mut rates, mut errors) = (Vec::<ExchangeRate>::new(), Vec::new());
+        let mut lines: HashMap<(u32, Option<Day>), (ExchangeRate, u64)> = HashMap::new();
         while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
             let may_be_units = |(column, _): &&(usize, String)| QUOTATION_UNITS.contains(&row.cell(*column));
             if let Some((column, name)) = unknown.iter().find(may_be_units) {
@@ -127,7 +129,7 @@ impl Rates {
                     row.cell(*column)
                 ));
             }
-            let rate = match rate(row, column_indexes, separators) {
+            let rate = match parse_rate_row(row, column_indexes, separators) {
                 Ok(rate) => rate,
                 Err(message) => {
                     errors.push(format!("line {}: {message}", row.line()));
@@ -182,9 +184,9 @@ impl Rates {
     ///
     /// # Errors
     /// Returns an error if there is no such rate.
-    pub fn of(&self, ledger: u32, day: Day) -> Result<Rate, AccountingError> {
+    pub fn rate_on(&self, ledger: u32, day: Day) -> Result<ExchangeRate, AccountingError> {
         let is_in_force =
-            |rate: &&Rate| rate.currency.number() == ledger && rate.on.is_none_or(|on| on <= day);
+            |rate: &&ExchangeRate| rate.currency.number() == ledger && rate.on.is_none_or(|on| on <= day);
         self.rates.iter().filter(is_in_force).max_by_key(|rate| rate.on).copied().ok_or_else(|| {
             let name = Currency::from_number(ledger)
                 .map_or_else(|| format!("ledger {ledger}"), |currency| currency.code().to_owned());
@@ -199,21 +201,21 @@ impl Rates {
     ///
     /// # Errors
     /// Returns an error if there is no rate or the value overflows an amount.
-    pub fn value(&self, ledger: u32, amount: u128, day: Day) -> Result<u128, AccountingError> {
+    pub fn to_base_currency(&self, ledger: u32, amount: u128, day: Day) -> Result<u128, AccountingError> {
         if ledger == self.base_currency.number() {
             return Ok(amount);
         }
-        let rate = self.of(ledger, day)?;
-        let (numerator, denominator) = rate.fraction(self.base_currency);
-        ratio(&[amount, numerator[0], numerator[1]], &denominator, true).ok_or_else(too_large)
+        let rate = self.rate_on(ledger, day)?;
+        let (numerator, denominator) = rate.conversion_factors(self.base_currency);
+        divide_products(&[amount, numerator[0], numerator[1]], &denominator, true).ok_or_else(too_large)
     }
 
-    /// Returns the amount that the customer receives in an exchange, after the bank's margin in [`PARTS`] per
+    /// Returns the amount that the customer receives in an exchange, after the bank's margin in [`PARTS_PER_MILLION`] per
     /// million.
     ///
     /// # Errors
-    /// Same as [`Rates::value`].
-    pub fn exchanged(
+    /// Same as [`ExchangeRates::to_base_currency`].
+    pub fn exchange_proceeds(
         &self,
         amount: u128,
         (from, to): (u32, u32),
@@ -224,22 +226,22 @@ impl Rates {
             if ledger == self.base_currency.number() {
                 return Ok(([1; 2], [1; 3]));
             }
-            Ok(self.of(ledger, day)?.fraction(self.base_currency))
+            Ok(self.rate_on(ledger, day)?.conversion_factors(self.base_currency))
         };
         let ((sold, sold_divisors), (bought, bought_divisors)) = (fraction(from)?, fraction(to)?);
-        let net_ppm = PARTS.saturating_sub(margin_ppm);
+        let net_ppm = PARTS_PER_MILLION.saturating_sub(margin_ppm);
         let numerator = [&[amount, net_ppm][..], &sold[..], &bought_divisors[..]].concat();
-        let denominator = [&[PARTS][..], &sold_divisors[..], &bought[..]].concat();
-        ratio(&numerator, &denominator, false).ok_or_else(too_large)
+        let denominator = [&[PARTS_PER_MILLION][..], &sold_divisors[..], &bought[..]].concat();
+        divide_products(&numerator, &denominator, false).ok_or_else(too_large)
     }
 }
 
-impl Rate {
+impl ExchangeRate {
     /// Returns the multipliers and divisors that convert an amount in minor units to the base currency.
-    fn fraction(&self, base_currency: Currency) -> ([u128; 2], [u128; 3]) {
+    fn conversion_factors(&self, base_currency: Currency) -> ([u128; 2], [u128; 3]) {
         (
-            [self.cost, units(base_currency)],
-            [10_u128.pow(u32::from(DECIMALS)), self.per, units(self.currency)],
+            [self.cost, minor_units_per_major(base_currency)],
+            [10_u128.pow(u32::from(RATE_DECIMALS)), self.per, minor_units_per_major(self.currency)],
         )
     }
 }
@@ -254,10 +256,10 @@ fn too_large() -> AccountingError {
 /// Finds a `per` column under an alternative name. The column must contain only integers.
 fn units_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<usize> {
     let column = header.iter().position(|name| PER_COLUMN_NAMES.contains(&&*canonical_name(name)))?;
-    let mut table = Table::open(bytes, form).ok()?;
+    let mut table = TableReader::open(bytes, form).ok()?;
     while let Ok(Some(row)) = table.next_row() {
         let cell = row.cell(column);
-        let digits = plain_number(cell).map_or(cell.into(), |(digits, _)| digits);
+        let digits = parse_formatted_integer(cell).map_or(cell.into(), |(digits, _)| digits);
         if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;
         }
@@ -271,7 +273,7 @@ fn detect_separators(
     form: &TableConfig,
     column: Option<usize>,
 ) -> Result<Option<Separators>, Vec<String>> {
-    let (Ok(mut table), Some(column)) = (Table::open(bytes, form), column) else { return Ok(None) };
+    let (Ok(mut table), Some(column)) = (TableReader::open(bytes, form), column) else { return Ok(None) };
     let mut seen = SeparatorDetector::default();
     while let Ok(Some(row)) = table.next_row() {
         seen.observe(row.cell(column));
@@ -281,20 +283,21 @@ fn detect_separators(
     })
 }
 
-fn rate(
+fn parse_rate_row(
     row: TableRow<'_>,
     column_indexes: [Option<usize>; 4],
     separators: Separators,
-) -> Result<Rate, String> {
+) -> Result<ExchangeRate, String> {
     let [currency, cost, per, date] =
         column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
     let currency = Currency::from_code(&canonical_name(currency).to_uppercase())
         .ok_or_else(|| format!("'{currency}' is not an ISO 4217 code such as USD"))?;
-    let form = AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::of(DECIMALS) };
+    let form =
+        AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::with_decimals(RATE_DECIMALS) };
     let cost = form.read(cost).map_err(|error| format!("{error}; {}", error.help()))?;
     let cost =
         u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or("a rate must be greater than zero")?;
-    let digits = plain_number(per).map_or(per.into(), |(digits, _)| digits);
+    let digits = parse_formatted_integer(per).map_or(per.into(), |(digits, _)| digits);
     let per = if per.is_empty() { Some(1) } else { digits.parse().ok().filter(|per| *per > 0) };
     let per = per.ok_or("`per` must be a whole number of units, such as 100")?;
     let on = if date.is_empty() {
@@ -302,44 +305,49 @@ fn rate(
     } else {
         Some(parse_date(date).ok_or_else(|| format!("invalid date '{date}': use YYYY-MM-DD"))?)
     };
-    Ok(Rate { currency, on, cost, per })
+    Ok(ExchangeRate { currency, on, cost, per })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const FILE: &str =
+    const SAMPLE_RATES_FILE: &str =
         "currency,rate,per,date\nUSD,7.1054,,2026-12-30\nUSD,7.2,1,2026-12-31\nJPY,4.7125,100,2026-12-30\n";
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
     #[test]
     fn amounts_are_converted_exactly_and_rounded_once() {
         let base_currency = Currency::from_code("CNY").unwrap();
-        let rates = Rates::parse(base_currency, FILE.as_bytes()).unwrap();
-        let [thirtieth, last] = ["2026-12-30", "2027-01-02"].map(day);
-        assert_eq!(rates.value(840, 10_000, thirtieth).unwrap(), 71_054);
-        assert_eq!(rates.value(840, 10_000, last).unwrap(), 72_000, "the latest rate still applies");
+        let rates = ExchangeRates::parse(base_currency, SAMPLE_RATES_FILE.as_bytes()).unwrap();
+        let [thirtieth, last] = ["2026-12-30", "2027-01-02"].map(parse_day);
+        assert_eq!(rates.to_base_currency(840, 10_000, thirtieth).unwrap(), 71_054);
+        assert_eq!(
+            rates.to_base_currency(840, 10_000, last).unwrap(),
+            72_000,
+            "the latest rate still applies"
+        );
         // 1,000 yen cost 47.125 yuan, exactly halfway between two fen, so it rounds to even.
-        assert_eq!(rates.value(392, 1_000, last).unwrap(), 4_712);
-        assert_eq!(rates.value(156, 5, last).unwrap(), 5);
+        assert_eq!(rates.to_base_currency(392, 1_000, last).unwrap(), 4_712);
+        assert_eq!(rates.to_base_currency(156, 5, last).unwrap(), 5);
         // 100 yuan less a margin of 0.5%, at 7.2.
-        assert_eq!(rates.exchanged(10_000, (156, 840), 5_000, last).unwrap(), 1_381);
-        assert_eq!(rates.exchanged(1_381, (840, 392), 0, last).unwrap(), 2_109);
-        let error = rates.value(840, 1, day("2026-12-29")).unwrap_err();
+        assert_eq!(rates.exchange_proceeds(10_000, (156, 840), 5_000, last).unwrap(), 1_381);
+        assert_eq!(rates.exchange_proceeds(1_381, (840, 392), 0, last).unwrap(), 2_109);
+        let error = rates.to_base_currency(840, 1, parse_day("2026-12-29")).unwrap_err();
         assert!(error.to_string().contains("no exchange rate for USD on 2026-12-29"), "{error}");
-        assert!(rates.value(840, u128::MAX, last).is_err(), "too large for an amount");
+        assert!(rates.to_base_currency(840, u128::MAX, last).is_err(), "too large for an amount");
     }
 
     #[test]
     fn rates_parse_in_spreadsheet_formats() {
         let base_currency = Currency::from_code("CNY").unwrap();
-        let rates = Rates::parse(base_currency, "Currency;Rate\nusd;7,2\n".as_bytes()).unwrap();
-        assert_eq!(rates.value(840, 100, Day::MIN).unwrap(), 720);
-        let errors = Rates::parse(base_currency, b"currency,rate\nUSX,7\nUSD,-7\nUSD,0\n").unwrap_err();
+        let rates = ExchangeRates::parse(base_currency, "Currency;Rate\nusd;7,2\n".as_bytes()).unwrap();
+        assert_eq!(rates.to_base_currency(840, 100, Day::MIN).unwrap(), 720);
+        let errors =
+            ExchangeRates::parse(base_currency, b"currency,rate\nUSX,7\nUSD,-7\nUSD,0\n").unwrap_err();
         assert_eq!(errors.len(), 3, "{errors:?}");
         assert!(errors[0].starts_with("line 2: 'USX'"), "{errors:?}");
     }
@@ -349,21 +357,23 @@ mod tests {
         let base_currency = Currency::from_code("CNY").unwrap();
         for name in ["per", "Unit", "单位"] {
             let table = format!("currency,name,rate,{name}\nUSD,dollar,710.54,100\nEUR,euro,8.1,\n");
-            let rates = Rates::parse(base_currency, table.as_bytes()).unwrap();
-            assert_eq!(rates.value(840, 100, Day::MIN).unwrap(), 711, "{name}");
+            let rates = ExchangeRates::parse(base_currency, table.as_bytes()).unwrap();
+            assert_eq!(rates.to_base_currency(840, 100, Day::MIN).unwrap(), 711, "{name}");
         }
-        let errors = Rates::parse(base_currency, b"currency,rate,lot,note\nUSD,710.54,100,x\n").unwrap_err();
+        let errors =
+            ExchangeRates::parse(base_currency, b"currency,rate,lot,note\nUSD,710.54,100,x\n").unwrap_err();
         assert!(errors[0].starts_with("line 2: the column 'lot' has 100"), "{errors:?}");
     }
 
     #[test]
     fn conflicting_rates_for_one_day_are_rejected() {
         let base_currency = Currency::from_code("CNY").unwrap();
-        let errors = Rates::parse(base_currency, b"currency,rate\nUSD,7.1054\nUSD,7.2054\n").unwrap_err();
+        let errors =
+            ExchangeRates::parse(base_currency, b"currency,rate\nUSD,7.1054\nUSD,7.2054\n").unwrap_err();
         assert_eq!(errors, ["line 3: USD has another rate on line 2: keep only the correct one"]);
         let twice = "currency,rate,date\nUSD,7.1,2026-12-30\nUSD,7.10,2026-12-30\nUSD,7.2,2026-12-31\n";
         assert!(
-            Rates::parse(base_currency, twice.as_bytes()).is_ok(),
+            ExchangeRates::parse(base_currency, twice.as_bytes()).is_ok(),
             "a duplicate of the same rate is accepted"
         );
     }

@@ -11,9 +11,9 @@
 //! entries on both sides, together with any earlier difference, therefore explain the difference between the
 //! balances exactly.
 
-use crate::balances::{is_posting, opening_and_closing, posted};
+use crate::balances::{is_posting, opening_and_closing, posted_debits_and_credits};
 use crate::bank_statement::{BankEntry, BankStatement, last_balance};
-use crate::days::date;
+use crate::days::to_business_date;
 use crate::error::AccountingError;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{AccountId, Transfer};
@@ -102,7 +102,7 @@ pub fn reconcile(
     let (first, last) = days.iter().min().copied().zip(days.iter().max().copied()).ok_or_else(empty_error)?;
     let margin = i64::from(tolerance_days);
     let search_range = (first.plus_days(-margin).unwrap_or(first), last.plus_days(margin).unwrap_or(last));
-    let ours = entries(books, account, search_range)?;
+    let ours = read_ledger_entries(books, account, search_range)?;
     // Zero-amount entries, which banks use for notices, have no counterpart.
     let all = statements.iter().flat_map(|statement| &statement.entries);
     let mut theirs: Vec<&BankEntry> = all.filter(|entry| entry.amount != 0).collect();
@@ -127,13 +127,15 @@ pub fn reconcile(
         only_theirs,
         only_ours,
         booked_later,
-        our_balance: signed(posted(&opening_and_closing(books, account, None, date(last))?.1))?,
+        our_balance: signed_net_balance(posted_debits_and_credits(
+            &opening_and_closing(books, account, None, to_business_date(last))?.1,
+        ))?,
         their_balance: closing.map(|(_, balance)| balance),
     })
 }
 
-fn signed(sum: DebitsAndCredits) -> Result<i128, AccountingError> {
-    let (side, amount) = sum.net();
+fn signed_net_balance(sum: DebitsAndCredits) -> Result<i128, AccountingError> {
+    let (side, amount) = sum.net_balance();
     let amount = amount.get().and_then(|amount| i128::try_from(amount).ok());
     let amount = amount.ok_or_else(|| {
         AccountingError::rejected("a balance is too large for an amount", "specify a nostro account")
@@ -142,14 +144,14 @@ fn signed(sum: DebitsAndCredits) -> Result<i128, AccountingError> {
 }
 
 /// Returns our entries for a range of days, oldest first.
-fn entries(
+fn read_ledger_entries(
     books: &dyn Connection,
     account: AccountId,
     (first, last): (Day, Day),
 ) -> Result<Vec<LedgerEntry>, AccountingError> {
     let request = StatementQuery {
         account_id: account,
-        period: Period::Booked { first: date(first), last: date(last) },
+        period: Period::Booked { first: to_business_date(first), last: to_business_date(last) },
         direction: Direction::OldestFirst,
         after: None,
         limit: LINES_MAX,
@@ -172,12 +174,16 @@ fn entries(
             let zero = fen_book::Amount::ZERO;
             let is_debit = line.transfer.debit_account_id == account;
             let sum = if is_debit {
-                DebitsAndCredits::of(amount, zero)
+                DebitsAndCredits::from_amounts(amount, zero)
             } else {
-                DebitsAndCredits::of(zero, amount)
+                DebitsAndCredits::from_amounts(zero, amount)
             };
             let booked_on = Day::from_number(line.booked_on.get()).unwrap_or(Day::MAX);
-            entries.push(LedgerEntry { booked_on, amount: signed(sum)?, transfer: line.transfer });
+            entries.push(LedgerEntry {
+                booked_on,
+                amount: signed_net_balance(sum)?,
+                transfer: line.transfer,
+            });
         }
         after = next;
         if after.is_none() {

@@ -6,14 +6,15 @@
 //! excluding year-end closing transfers, so closing a year does not change its statement.
 
 use crate::balances::{
-    BalanceSource, SourceBalance, accounts_page, is_posting, opening_and_closing, posted, source_balances,
+    BalanceSource, SourceBalance, accounts_page, is_posting, opening_and_closing, posted_debits_and_credits,
+    source_balances,
 };
 use crate::chart::Chart;
-use crate::days::{date, ensure_not_future};
+use crate::days::{ensure_not_future, to_business_date};
 use crate::error::AccountingError;
 use crate::internal;
 use crate::late;
-use crate::rates::Rates;
+use crate::rates::ExchangeRates;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::Connection;
@@ -42,7 +43,7 @@ impl BalanceSheetReport {
     /// Returns the grand total. The sheet balances if its debits equal its credits.
     pub fn total(&self) -> DebitsAndCredits {
         let mut total = self.result;
-        self.totals.iter().for_each(|(_, sum)| total.include(sum));
+        self.totals.iter().for_each(|(_, sum)| total.add_totals(sum));
         total
     }
 }
@@ -51,7 +52,11 @@ impl BalanceSheetReport {
 ///
 /// # Errors
 /// May return any [`AccountingError`]. The request is rejected if an account is not mapped in the chart.
-pub fn totals(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<ChartTotals, AccountingError> {
+pub fn chart_totals(
+    books: &dyn Connection,
+    chart: &Chart,
+    as_of: Day,
+) -> Result<ChartTotals, AccountingError> {
     Ok(totals_with_sources(books, chart, as_of)?.0)
 }
 
@@ -62,17 +67,18 @@ fn totals_with_sources(
     as_of: Day,
 ) -> Result<(ChartTotals, Vec<SourceBalance>), AccountingError> {
     ensure_not_future(books, as_of)?;
-    let sources = source_balances(books, Some(date(as_of)), &|role| chart.splits_by_product(role))?;
+    let sources =
+        source_balances(books, Some(to_business_date(as_of)), &|role| chart.splits_by_product(role))?;
     let mut totals = ChartTotals::new();
     for sources in &sources {
         let index = chart_index(chart, sources.source)?;
-        totals.entry((sources.ledger, index)).or_default().include(&sources.sum);
+        totals.entry((sources.ledger, index)).or_default().add_totals(&sources.sum);
     }
     let late = late::booked_after(books, as_of)?;
     for (account, sum) in books.accounts(late.keys().copied().collect())?.into_iter().zip(late.values()) {
         if let Some(account) = account {
-            let index = chart_index(chart, BalanceSource::of(&account))?;
-            totals.entry((account.ledger.get(), index)).or_default().include(sum);
+            let index = chart_index(chart, BalanceSource::from_account(&account))?;
+            totals.entry((account.ledger.get(), index)).or_default().add_totals(sum);
         }
     }
     totals.retain(|_, sum| *sum != DebitsAndCredits::default());
@@ -84,7 +90,11 @@ fn totals_with_sources(
 ///
 /// # Errors
 /// Same as [`totals`].
-pub fn balances(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<ChartTotals, AccountingError> {
+pub fn balance_sheet_totals(
+    books: &dyn Connection,
+    chart: &Chart,
+    as_of: Day,
+) -> Result<ChartTotals, AccountingError> {
     let (mut totals, sources) = totals_with_sources(books, chart, as_of)?;
     let zero = fen_ledger::Total::default();
     for sources in &sources {
@@ -97,8 +107,8 @@ pub fn balances(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<Cha
         for (side, movement) in sides {
             let index = chart.index_of_balance(sources.source, side).unwrap_or(default_index);
             if index != default_index && !movement.is_balanced() {
-                totals.entry((sources.ledger, default_index)).or_default().include(&movement.reversed());
-                totals.entry((sources.ledger, index)).or_default().include(&movement);
+                totals.entry((sources.ledger, default_index)).or_default().add_totals(&movement.reversed());
+                totals.entry((sources.ledger, index)).or_default().add_totals(&movement);
             }
         }
     }
@@ -125,14 +135,14 @@ pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, Accoun
 }
 
 /// Groups totals into balance sheets, one per ledger.
-pub fn sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
+pub fn build_balance_sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
     let mut sheets: BTreeMap<u32, BalanceSheetReport> = BTreeMap::new();
     for ((ledger, index), sum) in totals {
         let empty =
             BalanceSheetReport { ledger: *ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
         let sheet = sheets.entry(*ledger).or_insert(empty);
         if chart.accounts[*index].kind.is_profit_and_loss() {
-            sheet.result.include(sum);
+            sheet.result.add_totals(sum);
         } else {
             sheet.totals.push((*index, *sum));
         }
@@ -144,24 +154,24 @@ pub fn sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
 ///
 /// # Errors
 /// May return any [`AccountingError`].
-pub fn income(
+pub fn income_statement_totals(
     books: &dyn Connection,
     chart: &Chart,
     first: Day,
     last: Day,
 ) -> Result<ChartTotals, AccountingError> {
-    let mut movement = totals(books, chart, last)?;
+    let mut movement = chart_totals(books, chart, last)?;
     if let Some(before) = first.plus_days(-1) {
-        for (key, earlier) in totals(books, chart, before)? {
+        for (key, earlier) in chart_totals(books, chart, before)? {
             let sum = movement.entry(key).or_default();
-            *sum = sum.since(&earlier).ok_or_else(|| {
+            *sum = sum.movement_since(&earlier).ok_or_else(|| {
                 AccountingError::Corrupt("an account's posted totals decreased between two dates".into())
             })?;
         }
     }
     for (account, sum) in closing_transfers(books, first, last)? {
-        let index = chart_index(chart, BalanceSource::of(&account))?;
-        movement.entry((account.ledger.get(), index)).or_default().include(&sum.reversed());
+        let index = chart_index(chart, BalanceSource::from_account(&account))?;
+        movement.entry((account.ledger.get(), index)).or_default().add_totals(&sum.reversed());
     }
     movement.retain(|(_, index), sum| chart.accounts[*index].kind.is_profit_and_loss() && !sum.is_balanced());
     Ok(movement)
@@ -177,11 +187,11 @@ pub fn closing_transfers(
     last: Day,
 ) -> Result<Vec<(Account, DebitsAndCredits)>, AccountingError> {
     let search = TransferSearch {
-        code: Bounds::only(Code::new(internal::CLOSING)),
+        code: Bounds::only(Code::new(internal::CLOSING_CODE)),
         limit: FOUND_MAX,
         ..Default::default()
     };
-    let period = Period::Booked { first: date(first), last: date(last) };
+    let period = Period::Booked { first: to_business_date(first), last: to_business_date(last) };
     let (mut sums, mut after): (BTreeMap<AccountId, DebitsAndCredits>, _) = (BTreeMap::new(), None);
     loop {
         let (found, next) = books.find_transfers(search.clone(), period, after)?;
@@ -233,7 +243,7 @@ pub fn drill_down(
     (first, last): (Option<Day>, Day),
     limit: usize,
 ) -> Result<(Vec<DrillDownAccount>, bool), AccountingError> {
-    if chart.with_number(number).next().is_none() {
+    if chart.accounts_with_number(number).next().is_none() {
         let message = format!("the chart has no account {number}");
         return Err(AccountingError::rejected(
             message,
@@ -250,7 +260,7 @@ pub fn drill_down(
     let late_before = late_as_of(first.and_then(|first| first.plus_days(-1)))?.unwrap_or_default();
     let late = late_as_of(Some(last))?.unwrap_or_default();
     let with_late = |mut sum: DebitsAndCredits, late: &late::LateSums, id: AccountId| {
-        sum.include(&late.get(&id).copied().unwrap_or_default());
+        sum.add_totals(&late.get(&id).copied().unwrap_or_default());
         sum
     };
     let closing_transfers =
@@ -258,9 +268,9 @@ pub fn drill_down(
     let closing_transfers: BTreeMap<AccountId, DebitsAndCredits> =
         closing_transfers.iter().map(|(account, sum)| (account.id, *sum)).collect();
     let mut found = Vec::new();
-    for line in books.trial_balance(Some(date(last)))? {
+    for line in books.trial_balance(Some(to_business_date(last)))? {
         let is_candidate = line.role.is_some()
-            || line.code == internal::CLOSING
+            || line.code == internal::CLOSING_CODE
             || is_selected(BalanceSource::Code(line.code));
         if !is_candidate {
             continue;
@@ -268,29 +278,35 @@ pub fn drill_down(
         let mut after = None;
         loop {
             let (page, next) = accounts_page(books, line.ledger, line.code, after)?;
-            for account in page.into_iter().filter(|account| is_selected(BalanceSource::of(account))) {
-                let (opening, closing) = opening_and_closing(books, account.id, first, date(last))?;
+            for account in
+                page.into_iter().filter(|account| is_selected(BalanceSource::from_account(account)))
+            {
+                let (opening, closing) =
+                    opening_and_closing(books, account.id, first, to_business_date(last))?;
                 let before = if first.is_some() {
-                    with_late(posted(&opening), &late_before, account.id)
+                    with_late(posted_debits_and_credits(&opening), &late_before, account.id)
                 } else {
                     DebitsAndCredits::default()
                 };
-                let Some(movement) = with_late(posted(&closing), &late, account.id).since(&before) else {
+                let Some(movement) =
+                    with_late(posted_debits_and_credits(&closing), &late, account.id).movement_since(&before)
+                else {
                     continue;
                 };
                 let closing_totals = closing_transfers.get(&account.id).copied().unwrap_or_default();
-                let Some(sum) =
-                    movement.since(&closing_totals).filter(|sum| *sum != DebitsAndCredits::default())
+                let Some(sum) = movement
+                    .movement_since(&closing_totals)
+                    .filter(|sum| *sum != DebitsAndCredits::default())
                 else {
                     continue;
                 };
                 // The balance sheet shows an overdrawn account separately from the other accounts with its
                 // code.
-                let source = BalanceSource::of(&account);
+                let source = BalanceSource::from_account(&account);
                 let is_included = if sum.debits == sum.credits {
                     has_number(chart.index_of(source))
                 } else {
-                    is_shown_on(source, sum.net().0)
+                    is_shown_on(source, sum.net_balance().0)
                 };
                 if first.is_none() && !is_included {
                     continue;
@@ -319,25 +335,25 @@ pub fn drill_down(
 /// Returns an error if a rate is missing.
 pub fn in_base_currency(
     totals: &ChartTotals,
-    rates: &Rates,
+    rates: &ExchangeRates,
     day: Day,
 ) -> Result<ChartTotals, AccountingError> {
     let mut consolidated = ChartTotals::new();
     for ((ledger, index), sum) in totals {
-        let (side, amount) = sum.net();
+        let (side, amount) = sum.net_balance();
         let amount = amount.get().ok_or_else(|| {
             AccountingError::rejected(
                 "a sum is too large for an amount",
                 "omit --rates to report each currency separately",
             )
         })?;
-        let value = Amount::new(rates.value(*ledger, amount, day)?);
+        let value = Amount::new(rates.to_base_currency(*ledger, amount, day)?);
         let value = if side == PostingSide::Debit {
-            DebitsAndCredits::of(value, Amount::ZERO)
+            DebitsAndCredits::from_amounts(value, Amount::ZERO)
         } else {
-            DebitsAndCredits::of(Amount::ZERO, value)
+            DebitsAndCredits::from_amounts(Amount::ZERO, value)
         };
-        consolidated.entry((rates.base_currency().number(), *index)).or_default().include(&value);
+        consolidated.entry((rates.base_currency().number(), *index)).or_default().add_totals(&value);
     }
     Ok(consolidated)
 }

@@ -23,7 +23,7 @@ pub struct DebitsAndCredits {
 
 impl DebitsAndCredits {
     /// Creates totals from two amounts.
-    pub fn of(debits: Amount, credits: Amount) -> Self {
+    pub fn from_amounts(debits: Amount, credits: Amount) -> Self {
         let mut sum = Self::default();
         sum.debits.add(debits);
         sum.credits.add(credits);
@@ -31,7 +31,7 @@ impl DebitsAndCredits {
     }
 
     /// Adds `other` to these totals.
-    pub fn include(&mut self, other: &Self) {
+    pub fn add_totals(&mut self, other: &Self) {
         self.debits.include(other.debits);
         self.credits.include(other.credits);
     }
@@ -43,12 +43,12 @@ impl DebitsAndCredits {
     }
 
     /// Returns the movement since `earlier`, or `None` if `earlier` is larger on either side.
-    pub fn since(mut self, earlier: &Self) -> Option<Self> {
+    pub fn movement_since(mut self, earlier: &Self) -> Option<Self> {
         (self.debits.exclude(earlier.debits) && self.credits.exclude(earlier.credits)).then_some(self)
     }
 
     /// Returns the side and amount of the net balance.
-    pub fn net(&self) -> (PostingSide, Total) {
+    pub fn net_balance(&self) -> (PostingSide, Total) {
         let (mut debits, mut credits) = (self.debits, self.credits);
         if debits.exclude(credits) {
             (PostingSide::Debit, debits)
@@ -72,12 +72,21 @@ mod tests {
     #[test]
     fn totals_can_exceed_128_bits() {
         let max = Amount::new(u128::MAX);
-        let mut sum = DebitsAndCredits::of(max, Amount::ZERO);
-        sum.include(&DebitsAndCredits::of(max, max));
-        assert_eq!(sum.net(), (PostingSide::Debit, DebitsAndCredits::of(max, Amount::ZERO).debits));
-        assert_eq!(sum.reversed().net().0, PostingSide::Credit);
-        assert_eq!(sum.since(&DebitsAndCredits::of(max, max)), Some(DebitsAndCredits::of(max, Amount::ZERO)));
-        assert_eq!(DebitsAndCredits::default().since(&sum), None);
-        assert!(DebitsAndCredits::default().is_balanced() && DebitsAndCredits::of(max, max).is_balanced());
+        let mut sum = DebitsAndCredits::from_amounts(max, Amount::ZERO);
+        sum.add_totals(&DebitsAndCredits::from_amounts(max, max));
+        assert_eq!(
+            sum.net_balance(),
+            (PostingSide::Debit, DebitsAndCredits::from_amounts(max, Amount::ZERO).debits)
+        );
+        assert_eq!(sum.reversed().net_balance().0, PostingSide::Credit);
+        assert_eq!(
+            sum.movement_since(&DebitsAndCredits::from_amounts(max, max)),
+            Some(DebitsAndCredits::from_amounts(max, Amount::ZERO))
+        );
+        assert_eq!(DebitsAndCredits::default().movement_since(&sum), None);
+        assert!(
+            DebitsAndCredits::default().is_balanced()
+                && DebitsAndCredits::from_amounts(max, max).is_balanced()
+        );
     }
 }

@@ -83,7 +83,7 @@ pub fn leg_ids(voucher: u128) -> impl Iterator<Item = TransferId> {
 }
 
 /// Links all transfers but the last to the next.
-fn chain(mut transfers: Vec<Transfer>) -> Vec<Transfer> {
+fn link_transfers(mut transfers: Vec<Transfer>) -> Vec<Transfer> {
     for transfer in transfers.iter_mut().rev().skip(1) {
         transfer.flags = TransferFlags::LINKED;
     }
@@ -92,7 +92,7 @@ fn chain(mut transfers: Vec<Transfer>) -> Vec<Transfer> {
 
 /// Returns the chain that reverses a voucher's legs, last leg first. A rejected chain uses up only the id of
 /// the transfer that caused it, so `rejected_attempts` has a count for each transfer of the new chain.
-pub fn reversal(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
+pub fn build_reversal_chain(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
     let reverse = |(leg, &rejected_attempts): (&Transfer, &u64)| Transfer {
         id: further_reversal_id(leg.id, rejected_attempts),
         debit_account_id: leg.credit_account_id,
@@ -105,11 +105,11 @@ pub fn reversal(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
         code: leg.code,
         ..Transfer::default()
     };
-    chain(legs.iter().rev().zip(rejected_attempts).map(reverse).collect())
+    link_transfers(legs.iter().rev().zip(rejected_attempts).map(reverse).collect())
 }
 
 /// Returns the lines that legs add up to: the debits, then the credits.
-pub fn lines_of(legs: &[Transfer]) -> Vec<VoucherLine> {
+pub fn lines_from_legs(legs: &[Transfer]) -> Vec<VoucherLine> {
     let mut lines: Vec<VoucherLine> = Vec::new();
     for side in [PostingSide::Debit, PostingSide::Credit] {
         for leg in legs {
@@ -125,11 +125,11 @@ pub fn lines_of(legs: &[Transfer]) -> Vec<VoucherLine> {
 }
 
 impl Voucher {
-    fn side(&self, side: PostingSide) -> impl Iterator<Item = VoucherLine> + '_ {
+    fn lines_on_side(&self, side: PostingSide) -> impl Iterator<Item = VoucherLine> + '_ {
         self.lines.iter().copied().filter(move |line| line.side == side)
     }
 
-    fn check(&self) -> Result<(), VoucherError> {
+    fn validate(&self) -> Result<(), VoucherError> {
         if self.narrative.trim().is_empty() || self.narrative.chars().count() > NARRATIVE_CHARS_MAX {
             return Err(VoucherError::Narrative);
         }
@@ -145,7 +145,8 @@ impl Voucher {
                 return Err(VoucherError::RepeatedAccount(index));
             }
         }
-        let total = |side| self.side(side).try_fold(0_u128, |sum, line| sum.checked_add(line.amount));
+        let total =
+            |side| self.lines_on_side(side).try_fold(0_u128, |sum, line| sum.checked_add(line.amount));
         let (debits, credits) = (total(PostingSide::Debit), total(PostingSide::Credit));
         if debits.is_some() && debits == credits { Ok(()) } else { Err(VoucherError::Unbalanced) }
     }
@@ -153,7 +154,8 @@ impl Voucher {
     /// Returns the checksum of the lines and the narrative, which every leg has in `user_data_64`.
     pub fn checksum(&self) -> u64 {
         let text = |side| {
-            let lines = self.side(side).map(|line| format!("{} {}", line.account.get(), line.amount));
+            let lines =
+                self.lines_on_side(side).map(|line| format!("{} {}", line.account.get(), line.amount));
             lines.collect::<Vec<_>>().join(",")
         };
         let content = [text(PostingSide::Debit), text(PostingSide::Credit), self.narrative.clone()].join(";");
@@ -164,9 +166,10 @@ impl Voucher {
     ///
     /// # Errors
     /// Returns the first rule that the voucher violates.
-    pub fn legs(&self) -> Result<Vec<Transfer>, VoucherError> {
-        self.check()?;
-        let (mut debits, mut credits) = (self.side(PostingSide::Debit), self.side(PostingSide::Credit));
+    pub fn build_legs(&self) -> Result<Vec<Transfer>, VoucherError> {
+        self.validate()?;
+        let (mut debits, mut credits) =
+            (self.lines_on_side(PostingSide::Debit), self.lines_on_side(PostingSide::Credit));
         let (mut next_debit, mut next_credit) = (debits.next(), credits.next());
         let (mut legs, checksum) = (Vec::new(), self.checksum());
         for id in leg_ids(self.id) {
@@ -191,7 +194,7 @@ impl Voucher {
             next_debit = rest(debit).or_else(|| debits.next());
             next_credit = rest(credit).or_else(|| credits.next());
         }
-        Ok(chain(legs))
+        Ok(link_transfers(legs))
     }
 }
 
@@ -201,7 +204,7 @@ mod tests {
     use fen_book::reversal::reversed_payment_id;
     use fen_book::voucher::is_voucher;
 
-    fn voucher(debits: &[u128], credits: &[u128]) -> Voucher {
+    fn sample_voucher(debits: &[u128], credits: &[u128]) -> Voucher {
         let sides = debits
             .iter()
             .map(|amount| (PostingSide::Debit, *amount))
@@ -217,12 +220,12 @@ mod tests {
 
     #[test]
     fn legs_add_up_to_the_lines() {
-        let longest = voucher(&[2; 50], &[&[1_u128][..], &[2; 48], &[3]].concat());
-        for voucher in [voucher(&[5], &[5]), voucher(&[70, 30], &[10, 60, 25, 5]), longest] {
-            let legs = voucher.legs().unwrap();
-            assert_eq!(lines_of(&legs), voucher.lines);
+        let longest = sample_voucher(&[2; 50], &[&[1_u128][..], &[2; 48], &[3]].concat());
+        for voucher in [sample_voucher(&[5], &[5]), sample_voucher(&[70, 30], &[10, 60, 25, 5]), longest] {
+            let legs = voucher.build_legs().unwrap();
+            assert_eq!(lines_from_legs(&legs), voucher.lines);
             assert_eq!(legs[0].id.get(), voucher.id);
-            let reversal = reversal(&legs, &[0; LINES_MAX]);
+            let reversal = build_reversal_chain(&legs, &[0; LINES_MAX]);
             assert!(reversal.iter().rev().map(reversed_payment_id).eq(legs.iter().map(|leg| Some(leg.id))));
             for chain in [legs, reversal] {
                 let (last, linked) = chain.split_last().unwrap();
@@ -235,21 +238,21 @@ mod tests {
 
     #[test]
     fn invalid_vouchers_are_rejected() {
-        let valid = voucher(&[5], &[2, 3]);
+        let valid = sample_voucher(&[5], &[2, 3]);
         let mut repeated = valid.clone();
         repeated.lines[2].account = repeated.lines[0].account;
         let cases = [
             (Voucher { narrative: " ".to_owned(), ..valid.clone() }, VoucherError::Narrative),
-            (voucher(&[5], &[]), VoucherError::LineCount),
-            (voucher(&[5, 0], &[5]), VoucherError::ZeroAmount(1)),
+            (sample_voucher(&[5], &[]), VoucherError::LineCount),
+            (sample_voucher(&[5, 0], &[5]), VoucherError::ZeroAmount(1)),
             (repeated, VoucherError::RepeatedAccount(2)),
-            (voucher(&[5], &[4]), VoucherError::Unbalanced),
-            (voucher(&[u128::MAX, 1], &[u128::MAX, 2]), VoucherError::Unbalanced),
+            (sample_voucher(&[5], &[4]), VoucherError::Unbalanced),
+            (sample_voucher(&[u128::MAX, 1], &[u128::MAX, 2]), VoucherError::Unbalanced),
         ];
         for (voucher, error) in cases {
-            assert_eq!(voucher.legs(), Err(error));
+            assert_eq!(voucher.build_legs(), Err(error));
         }
         assert_ne!(valid.checksum(), Voucher { narrative: "Fees".to_owned(), ..valid.clone() }.checksum());
-        assert_ne!(valid.checksum(), voucher(&[5], &[3, 2]).checksum());
+        assert_ne!(valid.checksum(), sample_voucher(&[5], &[3, 2]).checksum());
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn day(text: &str) -> Day {
 
 /// Returns a calendar year.
 pub(crate) fn year(year: i32) -> BusinessYear {
-    BusinessYear::of(year, 1).unwrap()
+    BusinessYear::starting_in(year, 1).unwrap()
 }
 
 pub(crate) fn chart() -> Chart {

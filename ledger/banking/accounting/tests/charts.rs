@@ -57,10 +57,14 @@ fn duplicate_and_missing_mappings_are_reported() {
     let balances = source_balances(&books, None, &|role| chart.splits_by_product(role)).unwrap();
     let missing = chart.unmapped_sources(&balances);
     assert_eq!(missing.iter().map(UnmappedSource::description).collect::<Vec<_>>(), ["code 7777"]);
-    assert!(missing[0].remedy().ends_with("kind = \"asset\"\ncodes = [7777]"), "{}", missing[0].remedy());
     assert!(
-        chart.unused(&balances).contains(&2101)
-            && !chart.unused(&balances).contains(&u16::try_from(CUSTOMER).unwrap())
+        missing[0].suggested_toml().ends_with("kind = \"asset\"\ncodes = [7777]"),
+        "{}",
+        missing[0].suggested_toml()
+    );
+    assert!(
+        chart.unused_codes(&balances).contains(&2101)
+            && !chart.unused_codes(&balances).contains(&u16::try_from(CUSTOMER).unwrap())
     );
 }
 

@@ -2,13 +2,15 @@
 
 use crate::bank::{CASH, CUSTOMER, books, chart, close_days, day, open, pay, year};
 use fen_accounting::exchange::{
-    ExchangeOrder, positions, positions_and_results, revaluation, revalue, reversal_chain,
-    unmapped_foreign_balances,
+    ExchangeOrder, currency_positions, plan_revaluation, positions_and_results, post_revaluation,
+    reversal_chain, unmapped_foreign_balances,
 };
 use fen_accounting::foreign_currency::income_in_functional_currency;
-use fen_accounting::omissions::{Omission, check_period_end};
-use fen_accounting::rates::Rates;
-use fen_accounting::statements::{in_base_currency, income, sheets, totals};
+use fen_accounting::omissions::{PeriodEndOmission, check_period_end};
+use fen_accounting::rates::ExchangeRates;
+use fen_accounting::statements::{
+    build_balance_sheets, chart_totals, in_base_currency, income_statement_totals,
+};
 use fen_accounting::{DebitsAndCredits, PostingSide, close, internal};
 use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::Connection;
@@ -17,9 +19,9 @@ use fen_terms::Currency;
 const DOLLARS: u32 = 1002;
 const EUROS: u32 = 1003;
 
-fn rates(rate: &str) -> Rates {
+fn rates(rate: &str) -> ExchangeRates {
     let table = format!("currency,rate\nUSD,{rate}\nEUR,8.0\n");
-    Rates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
+    ExchangeRates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
 }
 
 fn order(books: &dyn Connection, id: u128, (from, to): (u32, u32), amount: u128) -> ExchangeOrder {
@@ -64,14 +66,14 @@ fn a_customer_buys_and_sells_dollars() {
     let sold = order(&books, 102, (DOLLARS, CUSTOMER), 9_500).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((sold.received, sold.margin), (68_058, 342));
     assert!(sold.execute(&books).unwrap());
-    assert_eq!(balance(&books, internal::margin(base_currency).id), 3_600 + 1_800 + 342);
+    assert_eq!(balance(&books, internal::margin_account(base_currency).id), 3_600 + 1_800 + 342);
     // The bank is short 400.00 dollars and holds 2,880.00 yuan against them.
-    let found = positions(&books, base_currency).unwrap();
+    let found = currency_positions(&books, base_currency).unwrap();
     assert_eq!(
-        found[0].position.net(),
-        (PostingSide::Debit, DebitsAndCredits::of(Amount::new(40_000), Amount::ZERO).debits)
+        found[0].position.net_balance(),
+        (PostingSide::Debit, DebitsAndCredits::from_amounts(Amount::new(40_000), Amount::ZERO).debits)
     );
-    assert_eq!(balance(&books, internal::equivalent(840, base_currency).id), 288_000);
+    assert_eq!(balance(&books, internal::equivalent_account(840, base_currency).id), 288_000);
     assert_eq!(balance(&books, AccountId::new(DOLLARS.into())), 40_000);
     let same_currency_error =
         order(&books, 103, (CUSTOMER, CASH), 1).plan(&rates("7.2"), day("2026-12-01")).unwrap_err();
@@ -88,21 +90,25 @@ fn positions_are_revalued() {
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     bought.execute(&books).unwrap();
     // The dollar appreciates while the bank owes 995.00 dollars: a loss of 99.50.
-    let revalued = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
+    let revalued = plan_revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
     assert_eq!(
         (revalued[0].market_value, revalued[0].result),
         ((PostingSide::Credit, 726_350), (PostingSide::Debit, 9_950))
     );
-    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1);
-    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1, "a retry finds the existing entry");
-    assert_eq!(balance(&books, internal::revaluation(base_currency).id), -9_950);
-    let again = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
-    assert_eq!((again[0].entry, revalue(&books, base_currency, &again).unwrap()), (None, 0));
+    assert_eq!(post_revaluation(&books, base_currency, &revalued).unwrap(), 1);
+    assert_eq!(
+        post_revaluation(&books, base_currency, &revalued).unwrap(),
+        1,
+        "a retry finds the existing entry"
+    );
+    assert_eq!(balance(&books, internal::revaluation_account(base_currency).id), -9_950);
+    let again = plan_revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
+    assert_eq!((again[0].entry, post_revaluation(&books, base_currency, &again).unwrap()), (None, 0));
     // Consolidated in one currency, the sheet balances to the fen: positions and their equivalents cancel
     // out.
-    let all = totals(&books, &chart, day("2026-12-01")).unwrap();
+    let all = chart_totals(&books, &chart, day("2026-12-01")).unwrap();
     let consolidated = in_base_currency(&all, &rates("7.3"), day("2026-12-01")).unwrap();
-    let sheet = &sheets(&consolidated, &chart)[0];
+    let sheet = &build_balance_sheets(&consolidated, &chart)[0];
     assert!(sheet.total().is_balanced(), "{sheet:?}");
 }
 
@@ -114,21 +120,21 @@ fn year_end_close_moves_foreign_income_to_the_position() {
     open(&books, 4_200, 840, 4101);
     pay(&books, 1, (DOLLARS, 4_200), 10_000, 840);
     close_days(&books, "2026-12-31");
-    let missing_rates_error = close::plan(&books, &chart, year(2026), None).unwrap_err();
+    let missing_rates_error = close::plan_year_end_close(&books, &chart, year(2026), None).unwrap_err();
     assert!(missing_rates_error.help().unwrap().contains("--rates"), "{missing_rates_error}");
-    let closing = close::plan(&books, &chart, year(2026), Some(&rates("7.1"))).unwrap();
+    let closing = close::plan_year_end_close(&books, &chart, year(2026), Some(&rates("7.1"))).unwrap();
     assert_eq!(closing.execute(&books).unwrap(), (2, 0));
-    assert_eq!(balance(&books, internal::position(840).id), 10_000);
-    assert_eq!(balance(&books, internal::equivalent(840, base_currency).id), -71_000);
-    assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 71_000);
-    let again = close::plan(&books, &chart, year(2026), None).unwrap();
+    assert_eq!(balance(&books, internal::position_account(840).id), 10_000);
+    assert_eq!(balance(&books, internal::equivalent_account(840, base_currency).id), -71_000);
+    assert_eq!(balance(&books, internal::fallback_retained_account(base_currency, 3201).id), 71_000);
+    let again = close::plan_year_end_close(&books, &chart, year(2026), None).unwrap();
     assert_eq!(again.execute(&books).unwrap(), (0, 2), "a closed year no longer needs rates");
 }
 
 /// Returns rates for 1 and 31 December.
-fn dated_rates(first: &str, last: &str) -> Rates {
+fn dated_rates(first: &str, last: &str) -> ExchangeRates {
     let table = format!("currency,rate,date\nUSD,{first},2026-12-01\nUSD,{last},2026-12-31\n");
-    Rates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
+    ExchangeRates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
 }
 
 #[test]
@@ -140,25 +146,25 @@ fn foreign_income_uses_transaction_date_rate() {
     pay(&books, 1, (DOLLARS, 4_200), 10_000, 840);
     close_days(&books, "2026-12-30");
     // 100.00 dollars were worth 700.00 yuan and are now worth 750.00.
-    let revalued = revaluation(&books, &chart, &rates, day("2026-12-31")).unwrap();
+    let revalued = plan_revaluation(&books, &chart, &rates, day("2026-12-31")).unwrap();
     assert_eq!((revalued.len(), revalued[0].result), (1, (PostingSide::Credit, 5_000)));
-    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1);
+    assert_eq!(post_revaluation(&books, base_currency, &revalued).unwrap(), 1);
     close_days(&books, "2026-12-31");
     let days = (day("2026-12-01"), day("2026-12-31"));
     let income = income_in_functional_currency(&books, &chart, &rates, days).unwrap();
     let fees = income.iter().find(|((_, index), _)| chart.accounts[*index].number == "4100").unwrap().1;
-    assert_eq!((fees.net().0, fees.net().1.get()), (PostingSide::Credit, Some(70_000)));
+    assert_eq!((fees.net_balance().0, fees.net_balance().1.get()), (PostingSide::Credit, Some(70_000)));
     assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
-    close::plan(&books, &chart, year(2026), Some(&rates)).unwrap().execute(&books).unwrap();
-    assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 75_000);
+    close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap().execute(&books).unwrap();
+    assert_eq!(balance(&books, internal::fallback_retained_account(base_currency, 3201).id), 75_000);
     assert_eq!(
         (
-            balance(&books, internal::position(840).id),
-            balance(&books, internal::equivalent(840, base_currency).id)
+            balance(&books, internal::position_account(840).id),
+            balance(&books, internal::equivalent_account(840, base_currency).id)
         ),
         (10_000, -75_000)
     );
-    assert_eq!(revaluation(&books, &chart, &rates, day("2027-01-01")).unwrap()[0].entry, None);
+    assert_eq!(plan_revaluation(&books, &chart, &rates, day("2027-01-01")).unwrap()[0].entry, None);
 }
 
 #[test]
@@ -176,25 +182,28 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
     // The bank owes 995.00 dollars, and the rate has risen by 0.10.
     let omissions = check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap();
     assert!(
-        matches!(omissions[..], [Omission::Revaluation { result: (PostingSide::Debit, 9_950), .. }]),
+        matches!(omissions[..], [PeriodEndOmission::Revaluation { result: (PostingSide::Debit, 9_950), .. }]),
         "{omissions:?}"
     );
-    let closing = close::plan(&books, &chart, year(2026), Some(&rates)).unwrap();
+    let closing = close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap();
     assert_eq!(closing.execute(&books).unwrap(), (1, 0), "the margin of 36.00");
     close_days(&books, "2027-01-10");
-    let late = revaluation(&books, &chart, &rates, last).unwrap();
-    assert_eq!(revalue(&books, base_currency, &late).unwrap(), 1);
+    let late = plan_revaluation(&books, &chart, &rates, last).unwrap();
+    assert_eq!(post_revaluation(&books, base_currency, &late).unwrap(), 1);
     assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
     let result = |first: &str, last: &str| {
         let mut sum = DebitsAndCredits::default();
-        income(&books, &chart, day(first), day(last)).unwrap().values().for_each(|moved| sum.include(moved));
-        (sum.net().0, sum.net().1.get().unwrap())
+        income_statement_totals(&books, &chart, day(first), day(last))
+            .unwrap()
+            .values()
+            .for_each(|moved| sum.add_totals(moved));
+        (sum.net_balance().0, sum.net_balance().1.get().unwrap())
     };
     assert_eq!(result("2026-01-01", "2026-12-31"), (PostingSide::Debit, 9_950 - 3_600));
     assert_eq!(result("2027-01-01", "2027-01-11").1, 0, "the new year is unaffected");
-    let again = close::plan(&books, &chart, year(2026), Some(&rates)).unwrap();
+    let again = close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap();
     assert_eq!(again.execute(&books).unwrap(), (1, 1), "a second close posts only the new amounts");
-    assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 3_600 - 9_950);
+    assert_eq!(balance(&books, internal::fallback_retained_account(base_currency, 3201).id), 3_600 - 9_950);
 }
 
 #[test]
@@ -220,8 +229,8 @@ fn reversal_covers_all_legs_of_an_exchange() {
     assert!(outcomes.iter().all(|outcome| outcome.status.name() == "created"), "{outcomes:?}");
     for id in [
         AccountId::new(DOLLARS.into()),
-        internal::margin(chart.currency).id,
-        internal::equivalent(840, chart.currency).id,
+        internal::margin_account(chart.currency).id,
+        internal::equivalent_account(840, chart.currency).id,
     ] {
         assert_eq!(balance(&books, id), 0);
     }
@@ -241,5 +250,5 @@ fn unmapped_accounts_are_reported_with_positions() {
     let unmapped = unmapped_foreign_balances(&books, &chart).unwrap();
     assert_eq!(unmapped, ["USD: accounts with code 4999 are not mapped in the chart"]);
     let positions = positions_and_results(&books, &chart).unwrap();
-    assert_eq!((positions.len(), positions[0].1.net().1.get()), (1, Some(10_000)));
+    assert_eq!((positions.len(), positions[0].1.net_balance().1.get()), (1, Some(10_000)));
 }

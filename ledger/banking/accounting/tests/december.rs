@@ -4,7 +4,7 @@
 use crate::bank::{
     CAPITAL, CASH, CUSTOMER, FEES, STAFF, books, chart, close_days, day, execute_ok, pay, year,
 };
-use fen_accounting::statements::{drill_down, income, sheets, totals};
+use fen_accounting::statements::{build_balance_sheets, chart_totals, drill_down, income_statement_totals};
 use fen_accounting::{Chart, DebitsAndCredits, PostingSide, close, journal};
 use fen_book::Amount;
 use fen_connection::Connection;
@@ -32,19 +32,19 @@ fn december() -> Ledger {
 /// Returns the end-of-day balance of an account in the chart of accounts.
 fn balance(ledger: &dyn Connection, chart: &Chart, date: &str, number: &str) -> (PostingSide, Option<u128>) {
     let mut sum = DebitsAndCredits::default();
-    for ((_, account_index), totals) in totals(ledger, chart, day(date)).unwrap() {
+    for ((_, account_index), totals) in chart_totals(ledger, chart, day(date)).unwrap() {
         if chart.accounts[account_index].number == number {
-            sum.include(&totals);
+            sum.add_totals(&totals);
         }
     }
-    let (side, amount) = sum.net();
+    let (side, amount) = sum.net_balance();
     (side, amount.get())
 }
 
 #[test]
 fn daily_journal_matches_trial_balance_movement() {
     let (ledger, chart) = (december(), chart());
-    let last_journal = journal::day(&ledger, &chart, day("2026-12-31")).unwrap();
+    let last_journal = journal::build_day_journal(&ledger, &chart, day("2026-12-31")).unwrap();
     let lines = last_journal.lines(&chart);
     let postings: Vec<(&str, u128, u128)> = lines
         .iter()
@@ -58,20 +58,20 @@ fn daily_journal_matches_trial_balance_movement() {
     let mut journal_totals = std::collections::BTreeMap::<(u32, usize), DebitsAndCredits>::new();
     let mut date = day("2026-11-29");
     while date <= day("2026-12-31") {
-        for entry in journal::day(&ledger, &chart, date).unwrap().entries {
+        for entry in journal::build_day_journal(&ledger, &chart, date).unwrap().entries {
             journal_totals.entry((entry.ledger, entry.debit)).or_default().debits.include(entry.amount);
             journal_totals.entry((entry.ledger, entry.credit)).or_default().credits.include(entry.amount);
         }
         date = date.plus_days(1).unwrap();
     }
-    assert_eq!(journal_totals, totals(&ledger, &chart, day("2026-12-31")).unwrap());
+    assert_eq!(journal_totals, chart_totals(&ledger, &chart, day("2026-12-31")).unwrap());
     pay(&ledger, 6, (CASH, CUSTOMER), 1, 156);
     assert_eq!(
-        journal::day(&ledger, &chart, day("2026-12-31")).unwrap(),
+        journal::build_day_journal(&ledger, &chart, day("2026-12-31")).unwrap(),
         last_journal,
         "the journal of a closed day never changes"
     );
-    let error = journal::day(&ledger, &chart, day("2027-01-01")).unwrap_err();
+    let error = journal::build_day_journal(&ledger, &chart, day("2027-01-01")).unwrap_err();
     assert!(error.to_string().contains("2027-01-01 is not closed"), "{error}");
 }
 
@@ -81,11 +81,11 @@ fn each_branch_balances_separately() {
         .replace("codes = [1001, 1002]", "codes = [1001, 1002]\nbranch = \"north\"")
         .replace("currency = \"CNY\"", "currency = \"CNY\"\nbetween_branches = \"1800\"");
     let (ledger, chart) = (december(), Chart::parse(&text).unwrap());
-    let journal = journal::day(&ledger, &chart, day("2026-12-01")).unwrap();
+    let journal = journal::build_day_journal(&ledger, &chart, day("2026-12-01")).unwrap();
     let mut branches = std::collections::BTreeMap::<&str, DebitsAndCredits>::new();
     for line in journal.lines(&chart) {
         let sum = branches.entry(line.branch).or_default();
-        sum.include(&DebitsAndCredits { debits: line.debit, credits: line.credit });
+        sum.add_totals(&DebitsAndCredits { debits: line.debit, credits: line.credit });
     }
     assert_eq!(branches.len(), 2);
     assert!(branches.values().all(DebitsAndCredits::is_balanced), "{branches:?}");
@@ -95,25 +95,28 @@ fn each_branch_balances_separately() {
 fn year_end_close_is_idempotent_and_preserves_income_statement() {
     let (ledger, chart) = (december(), chart());
     let (first, last) = (day("2026-01-01"), day("2026-12-31"));
-    let before = income(&ledger, &chart, first, last).unwrap();
+    let before = income_statement_totals(&ledger, &chart, first, last).unwrap();
     let mut result = DebitsAndCredits::default();
     for sum in before.values() {
-        result.include(sum);
+        result.add_totals(sum);
     }
-    let (side, amount) = result.net();
+    let (side, amount) = result.net_balance();
     assert!(amount > Total::default() && before.len() >= 4, "{before:?}");
-    let sheet = &sheets(&totals(&ledger, &chart, last).unwrap(), &chart)[0];
-    assert!(sheet.total().is_balanced() && sheet.result.net() == (side, amount));
+    let sheet = &build_balance_sheets(&chart_totals(&ledger, &chart, last).unwrap(), &chart)[0];
+    assert!(sheet.total().is_balanced() && sheet.result.net_balance() == (side, amount));
 
-    let closing = close::plan(&ledger, &chart, year(2026), None).unwrap();
+    let closing = close::plan_year_end_close(&ledger, &chart, year(2026), None).unwrap();
     let count = closing.transfers.len();
     assert_eq!(closing.execute(&ledger).unwrap(), (count, 0));
-    assert_eq!(close::plan(&ledger, &chart, year(2026), None).unwrap().execute(&ledger).unwrap(), (0, count));
+    assert_eq!(
+        close::plan_year_end_close(&ledger, &chart, year(2026), None).unwrap().execute(&ledger).unwrap(),
+        (0, count)
+    );
     // The loan keeps accruing interest, and the second year is closed separately.
     close_days(&ledger, "2027-12-31");
     assert_eq!(balance(&ledger, &chart, "2027-01-01", "3200"), (side, amount.get()));
     assert_eq!(
-        income(&ledger, &chart, first, last).unwrap(),
+        income_statement_totals(&ledger, &chart, first, last).unwrap(),
         before,
         "the closed year's income statement is unchanged"
     );
@@ -122,22 +125,26 @@ fn year_end_close_is_idempotent_and_preserves_income_statement() {
         (PostingSide::Debit, Some(0)),
         "salary expense restarts at zero"
     );
-    let second_year_income = income(&ledger, &chart, day("2027-01-01"), day("2027-12-31")).unwrap();
-    close::plan(&ledger, &chart, year(2027), None).unwrap().execute(&ledger).unwrap();
+    let second_year_income =
+        income_statement_totals(&ledger, &chart, day("2027-01-01"), day("2027-12-31")).unwrap();
+    close::plan_year_end_close(&ledger, &chart, year(2027), None).unwrap().execute(&ledger).unwrap();
     close_days(&ledger, "2028-01-01");
-    let sheet = &sheets(&totals(&ledger, &chart, day("2028-01-01")).unwrap(), &chart)[0];
+    let sheet = &build_balance_sheets(&chart_totals(&ledger, &chart, day("2028-01-01")).unwrap(), &chart)[0];
     assert!(sheet.total().is_balanced());
-    assert_eq!(income(&ledger, &chart, day("2027-01-01"), day("2027-12-31")).unwrap(), second_year_income);
+    assert_eq!(
+        income_statement_totals(&ledger, &chart, day("2027-01-01"), day("2027-12-31")).unwrap(),
+        second_year_income
+    );
     let both_years = second_year_income.values().chain(before.values()).fold(
         DebitsAndCredits::default(),
         |mut sum, totals| {
-            sum.include(totals);
+            sum.add_totals(totals);
             sum
         },
     );
     assert_eq!(
         balance(&ledger, &chart, "2028-01-01", "3200"),
-        (both_years.net().0, both_years.net().1.get())
+        (both_years.net_balance().0, both_years.net_balance().1.get())
     );
 }
 
@@ -148,8 +155,8 @@ fn amount_drills_down_to_its_accounts() {
     assert!(!has_more && accounts.len() == 1, "{accounts:?}");
     assert_eq!(accounts[0].account.id.get(), u128::from(CUSTOMER));
     assert_eq!(
-        accounts[0].sum.net(),
-        (PostingSide::Credit, DebitsAndCredits::of(Amount::new(8_078_500), Amount::ZERO).debits)
+        accounts[0].sum.net_balance(),
+        (PostingSide::Credit, DebitsAndCredits::from_amounts(Amount::new(8_078_500), Amount::ZERO).debits)
     );
     let (accounts, _) =
         drill_down(&ledger, &chart, "4000", (Some(day("2026-12-01")), day("2026-12-31")), 50).unwrap();
@@ -157,17 +164,18 @@ fn amount_drills_down_to_its_accounts() {
     assert!(drill_down(&ledger, &chart, "9", (None, day("2026-12-31")), 50).is_err());
     // Each amount in both years equals the sum of its underlying accounts, including on the day of the
     // year-end close.
-    close::plan(&ledger, &chart, year(2026), None).unwrap().execute(&ledger).unwrap();
+    close::plan_year_end_close(&ledger, &chart, year(2026), None).unwrap().execute(&ledger).unwrap();
     close_days(&ledger, "2027-01-01");
     for days in [("2026-01-01", "2026-12-31"), ("2027-01-01", "2027-01-01")].map(|(a, b)| (day(a), day(b))) {
-        for ((_, account_index), totals) in income(&ledger, &chart, days.0, days.1).unwrap() {
+        for ((_, account_index), totals) in income_statement_totals(&ledger, &chart, days.0, days.1).unwrap()
+        {
             let number = &chart.accounts[account_index].number;
             let (accounts, _) = drill_down(&ledger, &chart, number, (Some(days.0), days.1), 50).unwrap();
             let mut sum = DebitsAndCredits::default();
             for underlying in &accounts {
-                sum.include(&underlying.sum);
+                sum.add_totals(&underlying.sum);
             }
-            assert_eq!(sum.net(), totals.net(), "{number} from {} to {}", days.0, days.1);
+            assert_eq!(sum.net_balance(), totals.net_balance(), "{number} from {} to {}", days.0, days.1);
         }
     }
 }
@@ -206,6 +214,6 @@ fn documented_december_example_matches() {
         ["4000", "4100", "5000", "5100", "5200"].map(signed_balance),
         [-30_000, -150_000, 344, 45_000, 80_000]
     );
-    let closing = close::plan(&ledger, &chart, year(2026), None).unwrap();
-    assert_eq!((closing.transfers.len(), closing.results[&156].net().1.get()), (5, Some(54_656)));
+    let closing = close::plan_year_end_close(&ledger, &chart, year(2026), None).unwrap();
+    assert_eq!((closing.transfers.len(), closing.results[&156].net_balance().1.get()), (5, Some(54_656)));
 }

@@ -50,7 +50,7 @@ fn main() {
     let file: &dyn CustomerFile = &store;
     for first in (1..=count).step_by(1_000).take_while(|_| is_new) {
         let batch = (first..(first + BATCH_SIZE).min(count + 1)).map(|number| (number, customer(number)));
-        file.change(batch.collect()).expect("failed to insert customers");
+        file.upsert_customers(batch.collect()).expect("failed to insert customers");
     }
     let started = Instant::now();
     store.load_names().expect("failed to load the name index");
@@ -71,7 +71,7 @@ fn main() {
         let mut found = 0;
         for _ in 0..15 {
             let started = Instant::now();
-            found = file.find(text, 50).expect("search failed").len();
+            found = file.find_by_name(text, 50).expect("search failed").len();
             latencies.push(started.elapsed());
         }
         latencies.sort();

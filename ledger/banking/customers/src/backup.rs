@@ -149,7 +149,7 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
     })
     .map_err(path_error(&keys))?;
     let (mut batch, mut restored) = (Vec::new(), 0);
-    let flush = |batch: &mut Vec<SealedEntry>| into.put(std::mem::take(batch)).map(|_| ());
+    let flush = |batch: &mut Vec<SealedEntry>| into.store_if_newer(std::mem::take(batch)).map(|_| ());
     for_each_entry(&records, None, &mut |customer| {
         let key = keys_by_entry.get(&(customer.kind as u8, customer.number)).copied();
         let customer = key.map(|key| SealedEntry { key, ..customer });
@@ -274,7 +274,7 @@ mod tests {
     use super::*;
     use crate::{CustomerDetails, CustomerReply, CustomerRequest, DetailField};
 
-    fn names(store: &CustomerStore) -> Vec<Option<String>> {
+    fn stored_names(store: &CustomerStore) -> Vec<Option<String>> {
         let CustomerReply::Names(names) = store.query(&CustomerRequest::Names(vec![1, 2, 3])).unwrap() else {
             panic!("expected a Names reply")
         };
@@ -312,7 +312,7 @@ mod tests {
             (customer, CustomerDetails::default().with(DetailField::Name, &customer.to_string()))
         };
         let customer_file: &dyn CustomerFile = &file;
-        customer_file.change(vec![named(1), named(2), named(3)]).unwrap();
+        customer_file.upsert_customers(vec![named(1), named(2), named(3)]).unwrap();
         let keys = Keys::read(&"11".repeat(32)).unwrap();
         let dirs = BackupDirs {
             records: temp_path("records"),
@@ -344,7 +344,7 @@ mod tests {
         // The new keys decrypt only those old records that were not erased.
         fs::remove_file(list_backups(&dirs.records, ".records").unwrap().pop().unwrap().1).unwrap();
         assert_eq!(restore(&dirs, &restored).unwrap(), 2);
-        assert_eq!(names(&restored), [Some("1".to_owned()), None, Some("3".to_owned())]);
+        assert_eq!(stored_names(&restored), [Some("1".to_owned()), None, Some("3".to_owned())]);
         let without_keys = BackupDirs { encryption_keys: None, ..dirs };
         assert!(restore(&without_keys, &restored).unwrap_err().to_string().contains("no key is specified"));
     }

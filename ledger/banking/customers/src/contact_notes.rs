@@ -89,7 +89,7 @@ mod tests {
     use super::*;
     use crate::details::{CONTACT_NOTES_MAX, DetailField};
 
-    fn note(id: u128, on: &str) -> ContactNote {
+    fn sample_note(id: u128, on: &str) -> ContactNote {
         let (author, text) = ("Anna".to_owned(), "No answer.\nCall again.".to_owned());
         ContactNote { id, on: on.to_owned(), loan_id: 9, author, text }
     }
@@ -103,14 +103,14 @@ mod tests {
             assert_eq!(change.validation_error(), None);
             details.apply(&change);
         };
-        add(&note(999, "2026-01-31"));
+        add(&sample_note(999, "2026-01-31"));
         for id in (1..).take(CONTACT_NOTES_MAX) {
-            add(&note(id, "2026-02-01"));
+            add(&sample_note(id, "2026-02-01"));
         }
-        add(&note(1, "2026-02-01"));
+        add(&sample_note(1, "2026-02-01"));
         let notes = details.contact_notes();
         assert_eq!(notes.len(), CONTACT_NOTES_MAX);
-        assert!(notes[0] == note(200, "2026-02-01") && notes[199] == note(1, "2026-02-01"));
+        assert!(notes[0] == sample_note(200, "2026-02-01") && notes[199] == sample_note(1, "2026-02-01"));
         assert_eq!(details.without_contact_notes(), named);
     }
 }

@@ -1,6 +1,6 @@
 //! The personal data stored for a customer: text values keyed by field name.
 
-use fen_tabular::tidy;
+use fen_tabular::normalize_preserving_case;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -132,5 +132,5 @@ impl CustomerDetails {
 pub(crate) fn sanitize(text: &str) -> String {
     let replace_control =
         |character: char| if character.is_control() && character != '\n' { ' ' } else { character };
-    tidy(text).replace("\r\n", "\n").chars().map(replace_control).collect()
+    normalize_preserving_case(text).replace("\r\n", "\n").chars().map(replace_control).collect()
 }

@@ -58,7 +58,11 @@ impl EntryStore {
 
     /// Returns a limited number of entries whose names contain the words of `text`, or whose identity or
     /// telephone number equals it.
-    pub(crate) fn find(&self, text: &str, limit: usize) -> io::Result<Vec<(u64, CustomerDetails)>> {
+    pub(crate) fn find_matching_entries(
+        &self,
+        text: &str,
+        limit: usize,
+    ) -> io::Result<Vec<(u64, CustomerDetails)>> {
         let Some(query) = NameQuery::parse(text) else { return Ok(Vec::new()) };
         self.with_table(|table| {
             let mut names = self.names.read().unwrap_or_else(PoisonError::into_inner);
@@ -66,7 +70,7 @@ impl EntryStore {
                 drop(names);
                 let mut write_guard = self.names.write().unwrap_or_else(PoisonError::into_inner);
                 if write_guard.is_none() {
-                    *write_guard = Some(table.all_names(self.kind)?);
+                    *write_guard = Some(table.index_all_names(self.kind)?);
                 }
                 drop(write_guard);
                 names = self.names.read().unwrap_or_else(PoisonError::into_inner);
@@ -127,12 +131,12 @@ impl EntryStore {
         let existing = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
         let existing = existing.filter(|existing| !existing.is_erased());
         Ok(existing.map(|existing| {
-            SealedEntry::erased((self.kind, number), self.next_version(Some(&existing), now))
+            SealedEntry::tombstone((self.kind, number), self.next_version(Some(&existing), now))
         }))
     }
 
     /// Stores the entries that are newer than the local ones and returns their count.
-    pub(crate) fn put(&self, customers: Vec<SealedEntry>) -> io::Result<usize> {
+    pub(crate) fn store_if_newer(&self, customers: Vec<SealedEntry>) -> io::Result<usize> {
         if customers.is_empty() {
             // Every request passes through here, so return early instead of waiting for writers.
             return Ok(0);
@@ -174,13 +178,13 @@ impl EntryStore {
 
     /// Returns one digest per bucket. Two stores with the same entries in a bucket have the same digest for
     /// it.
-    pub(crate) fn digests(&self) -> io::Result<Vec<u64>> {
+    pub(crate) fn bucket_digests(&self) -> io::Result<Vec<u64>> {
         self.with_table(|table| Ok(table.digests.clone()))
     }
 
     /// Returns the number and version of each entry in a bucket.
-    pub(crate) fn versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
-        self.with_table(|table| Ok(table.versions(bucket)))
+    pub(crate) fn bucket_versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
+        self.with_table(|table| Ok(table.bucket_versions(bucket)))
     }
 
     /// Returns entries in their stored, encrypted form, for another node or a backup.

@@ -19,7 +19,7 @@ use std::path::Path;
 use std::thread;
 
 /// Number of buckets that entries are hashed into by number. Nodes compare their entries bucket by bucket.
-pub(crate) const BUCKETS: usize = 4_096;
+pub(crate) const BUCKET_COUNT: usize = 4_096;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
 const ENTRY_BYTES: usize = 64;
@@ -68,7 +68,7 @@ impl KeyEntry {
         })
     }
 
-    fn end(&self) -> u64 {
+    fn end_offset(&self) -> u64 {
         self.offset + u64::from(self.length)
     }
 }
@@ -128,18 +128,18 @@ pub(crate) struct EntryTable {
 }
 
 /// Hashes a number so that similar numbers are spread apart, using the splitmix64 finaliser.
-fn hash(number: u64) -> u64 {
+fn hash_customer_number(number: u64) -> u64 {
     let hash = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     hash ^ hash >> 31
 }
 
 fn bucket_of(customer: u64) -> usize {
-    usize::try_from(hash(customer) % BUCKETS as u64).unwrap_or(0)
+    usize::try_from(hash_customer_number(customer) % BUCKET_COUNT as u64).unwrap_or(0)
 }
 
-fn digest_of((customer, version): EntryVersion) -> u64 {
-    hash(hash(customer).wrapping_add(version))
+fn entry_digest((customer, version): EntryVersion) -> u64 {
+    hash_customer_number(hash_customer_number(customer).wrapping_add(version))
 }
 
 fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
@@ -148,7 +148,7 @@ fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
 
 impl Default for EntryTable {
     fn default() -> Self {
-        let (buckets, digests) = (vec![Vec::new(); BUCKETS], vec![0; BUCKETS]);
+        let (buckets, digests) = (vec![Vec::new(); BUCKET_COUNT], vec![0; BUCKET_COUNT]);
         Self { files: None, rows: Vec::new(), buckets, digests, end: 0 }
     }
 }
@@ -187,7 +187,7 @@ impl EntryTable {
             if entry_version.0 != 0 {
                 let bucket = bucket_of(entry_version.0);
                 table.buckets[bucket].push(u32::try_from(row).map_err(io::Error::other)?);
-                table.digests[bucket] ^= digest_of(entry_version);
+                table.digests[bucket] ^= entry_digest(entry_version);
             }
         }
         for bucket in &mut table.buckets {
@@ -230,11 +230,11 @@ impl EntryTable {
     }
 
     /// Returns the number and version of each entry in a bucket, sorted by number.
-    pub(crate) fn versions(&self, bucket: usize) -> Vec<EntryVersion> {
+    pub(crate) fn bucket_versions(&self, bucket: usize) -> Vec<EntryVersion> {
         self.buckets.get(bucket).into_iter().flatten().map(|row| self.rows[to_index(*row)]).collect()
     }
 
-    fn entry(&self, row: usize) -> io::Result<Option<KeyEntry>> {
+    fn read_key_entry(&self, row: usize) -> io::Result<Option<KeyEntry>> {
         let Some((keys, _)) = &self.files else { return Ok(None) };
         let mut bytes = [0; ENTRY_BYTES];
         keys.read_exact_at(&mut bytes, key_offset(row))?;
@@ -245,7 +245,9 @@ impl EntryTable {
         let Some((row, (_, records))) = self.row_of(number).zip(self.files.as_ref()) else {
             return Ok(None);
         };
-        let Some(KeyEntry { version, offset, length, key, .. }) = self.entry(row)? else { return Ok(None) };
+        let Some(KeyEntry { version, offset, length, key, .. }) = self.read_key_entry(row)? else {
+            return Ok(None);
+        };
         let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
         records.read_exact_at(&mut content, offset)?;
         Ok(Some(SealedEntry { kind, number, version, key, content }))
@@ -253,7 +255,7 @@ impl EntryTable {
 
     /// Indexes the names of a range of rows. Corrupt entries are skipped: a lookup by customer number reports
     /// the corruption.
-    fn names(&self, kind: EntryKind, rows: Range<usize>) -> io::Result<NameIndex> {
+    fn index_names(&self, kind: EntryKind, rows: Range<usize>) -> io::Result<NameIndex> {
         let mut index = NameIndex::default();
         let Some((keys, records)) = &self.files else { return Ok(index) };
         let (mut keys, mut records) = (ForwardReader::new(keys), ForwardReader::new(records));
@@ -270,14 +272,15 @@ impl EntryTable {
         Ok(index)
     }
 
-    pub(crate) fn all_names(&self, kind: EntryKind) -> io::Result<NameIndex> {
+    pub(crate) fn index_all_names(&self, kind: EntryKind) -> io::Result<NameIndex> {
         let threads = thread::available_parallelism().map_or(1, usize::from);
         let rows_per_thread = self.rows.len().div_ceil(threads).max(ROWS_PER_THREAD_MIN);
         let parts = (0..self.rows.len())
             .step_by(rows_per_thread)
             .map(|from| from..(from + rows_per_thread).min(self.rows.len()));
         thread::scope(|scope| {
-            let handles: Vec<_> = parts.map(|part| scope.spawn(move || self.names(kind, part))).collect();
+            let handles: Vec<_> =
+                parts.map(|part| scope.spawn(move || self.index_names(kind, part))).collect();
             let mut merged = NameIndex::default();
             for part in handles {
                 merged.merge(part.join().expect("the name indexing thread does not panic")?);
@@ -320,7 +323,7 @@ impl EntryTable {
                 appended.extend_from_slice(&entry);
             } else {
                 let previous = std::mem::replace(&mut self.rows[row_index], (number, version));
-                self.digests[bucket] ^= digest_of(previous);
+                self.digests[bucket] ^= entry_digest(previous);
                 if row_index >= first_new {
                     // The same customer occurs twice in this batch.
                     let from = (row_index - first_new) * ENTRY_BYTES;
@@ -330,7 +333,7 @@ impl EntryTable {
                     keys.write_all_at(&entry, key_offset(row_index))?;
                 }
             }
-            self.digests[bucket] ^= digest_of((number, version));
+            self.digests[bucket] ^= entry_digest((number, version));
             rows.push(row);
         }
         keys.write_all_at(&appended, key_offset(first_new))?;
@@ -348,7 +351,7 @@ fn overwrite_erased((keys, records): (&File, &File), row: usize, customer: &Seal
     let mut bytes = [0; ENTRY_BYTES];
     keys.read_exact_at(&mut bytes, key_offset(row))?;
     if let Some(previous) = KeyEntry::decode(&bytes) {
-        let length = usize::try_from(previous.end() - previous.offset).map_err(io::Error::other)?;
+        let length = usize::try_from(previous.end_offset() - previous.offset).map_err(io::Error::other)?;
         records.write_all_at(&vec![0; length], previous.offset)?;
     }
     Ok(())

@@ -9,10 +9,10 @@
 mod columns;
 
 use crate::details::{CustomerDetails, DetailField};
-use columns::{COLUMNS, CustomerColumn};
+use columns::{CustomerColumn, KNOWN_COLUMN_NAMES};
 use fen_tabular::{
-    IntegerFormat, Table, TableConfig, TableError, TextEncoding, canonical_name, is_scientific_notation,
-    plain_number, strip_leading_zeros,
+    IntegerFormat, TableConfig, TableError, TableReader, TextEncoding, canonical_name,
+    is_scientific_notation, parse_formatted_integer, strip_leading_zeros,
 };
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -31,7 +31,7 @@ pub struct ImportedRow {
 
 /// A CSV reader for customers. See the module documentation.
 pub struct CustomerImport<R> {
-    table: Table<R>,
+    table: TableReader<R>,
     number: usize,
     /// The columns other than the number, in the order in which their values are joined.
     columns: Vec<(usize, CustomerColumn)>,
@@ -49,7 +49,7 @@ impl<R: Read> CustomerImport<R> {
     /// # Errors
     /// Returns an error message if a required column is missing or the file cannot be read.
     pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, String> {
-        let names = COLUMNS.iter().flat_map(|(_, names)| names.iter());
+        let names = KNOWN_COLUMN_NAMES.iter().flat_map(|(_, names)| names.iter());
         let names = names.flat_map(|name| [(*name).to_owned(), column_key(name)]);
         let form = TableConfig {
             encoding,
@@ -57,7 +57,7 @@ impl<R: Read> CustomerImport<R> {
             allow_short_rows: true,
             ..TableConfig::default()
         };
-        let table = Table::open(reader, &form)
+        let table = TableReader::open(reader, &form)
             .map_err(|error| format!("line {}: {}", error.line(), error_message(&error)))?;
         let header: Vec<String> = table.header().iter().map(|name| column_key(name)).collect();
         let column_indices = |name: &&str| {
@@ -65,7 +65,7 @@ impl<R: Read> CustomerImport<R> {
             (0..header.len()).filter(|index| header[*index] == key).collect::<Vec<usize>>()
         };
         let (mut number, mut columns) = (None, Vec::new());
-        for (column, names) in COLUMNS {
+        for (column, names) in KNOWN_COLUMN_NAMES {
             let mut indices: Vec<usize> = names.iter().flat_map(column_indices).collect();
             let mut seen = HashSet::new();
             indices.retain(|index| seen.insert(*index));
@@ -125,7 +125,7 @@ impl<R: Read> CustomerImport<R> {
         let filled = self.unnamed.extract_if(.., |index| !row.cell(*index).is_empty());
         self.unknown.extend(filled.map(|index| format!("#{}", index + 1)));
         let row_error = |message: String| (row.line(), message);
-        let customer = number(row.cell(self.number)).map_err(row_error)?;
+        let customer = parse_customer_number(row.cell(self.number)).map_err(row_error)?;
         let mut details = CustomerDetails::default();
         let mut further_names: Vec<String> = Vec::new();
         for field in DetailField::ALL {
@@ -148,12 +148,12 @@ impl<R: Read> CustomerImport<R> {
                 )));
             }
             let text = if field == DetailField::Name {
-                let mut names = names_of(&cells, &self.columns).into_iter();
+                let mut names = distinct_row_names(&cells, &self.columns).into_iter();
                 let name = names.next().unwrap_or_default();
                 further_names.extend(names);
                 name
             } else if field == DetailField::Identity {
-                identity_of(&cells).map_err(row_error)?
+                parse_identity_numbers(&cells).map_err(row_error)?
             } else {
                 let further = further_names.iter().filter(|_| field == DetailField::OtherName);
                 let values = cells.iter().map(|(_, cell)| *cell).chain(further.map(String::as_str));
@@ -217,16 +217,17 @@ fn error_message(error: &TableError) -> String {
 ///
 /// Beside a column of first names, `Name` holds the family name, and beside a column of family names it holds
 /// the first name, unless it already contains the other part.
-fn names_of(cells: &[(CustomerColumn, &str)], columns: &[(usize, CustomerColumn)]) -> Vec<String> {
-    const NAME: CustomerColumn = CustomerColumn::Field(DetailField::Name);
+fn distinct_row_names(cells: &[(CustomerColumn, &str)], columns: &[(usize, CustomerColumn)]) -> Vec<String> {
+    const NAME_COLUMN: CustomerColumn = CustomerColumn::Field(DetailField::Name);
     let values = |target| cells.iter().filter(move |(column, _)| *column == target).map(|(_, cell)| *cell);
     let has_column = |target| columns.iter().any(|(_, column)| *column == target);
     let [first, last] = [CustomerColumn::FirstName, CustomerColumn::LastName]
         .map(|part| values(part).collect::<Vec<_>>().join(" "));
-    let mut names: Vec<String> = values(NAME).map(str::to_owned).collect();
+    let mut names: Vec<String> = values(NAME_COLUMN).map(str::to_owned).collect();
     if let Some(name) = names.first_mut() {
         let lacks = |part: &str| {
-            !part.is_empty() && (canonical_name(name) == canonical_name(part) || !includes(name, part))
+            !part.is_empty()
+                && (canonical_name(name) == canonical_name(part) || !contains_all_words(name, part))
         };
         if !has_column(CustomerColumn::LastName) && lacks(&first) {
             *name = join_name(&first, name);
@@ -236,13 +237,13 @@ fn names_of(cells: &[(CustomerColumn, &str)], columns: &[(usize, CustomerColumn)
     }
     // Of a name column and a company column, the one further left gives the main name.
     let position = |target| columns.iter().find(|(_, column)| *column == target).map(|(index, _)| *index);
-    let is_company_first = position(CustomerColumn::Company) < position(NAME);
+    let is_company_first = position(CustomerColumn::Company) < position(NAME_COLUMN);
     let at = if is_company_first { 0 } else { names.len() };
     names.splice(at..at, values(CustomerColumn::Company).map(str::to_owned));
     names.push(join_name(&first, &last));
     let mut distinct: Vec<String> = Vec::new();
     for name in names {
-        if !name.is_empty() && !distinct.iter().any(|earlier| includes(earlier, &name)) {
+        if !name.is_empty() && !distinct.iter().any(|earlier| contains_all_words(earlier, &name)) {
             distinct.push(name);
         }
     }
@@ -254,7 +255,7 @@ fn is_chinese(name: &str) -> bool {
 }
 
 /// Returns whether every word of `part` occurs in `name`.
-fn includes(name: &str, part: &str) -> bool {
+fn contains_all_words(name: &str, part: &str) -> bool {
     let (name, part) = (canonical_name(name), canonical_name(part));
     let occurs = |word: &str| {
         word.is_empty()
@@ -277,8 +278,8 @@ const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 /// # Errors
 /// Returns an error if a spreadsheet has rounded a number. Numbers with fewer than 18 digits are not checked,
 /// because too many valid ones end in zeros.
-fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
-    let plain = |(_, cell): &(CustomerColumn, &str)| match plain_number(cell) {
+fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
+    let plain = |(_, cell): &(CustomerColumn, &str)| match parse_formatted_integer(cell) {
         Some((digits, IntegerFormat::WithDecimals)) => digits.into_owned(),
         Some((_, IntegerFormat::Grouped(_))) | None => (*cell).to_owned(),
     };
@@ -302,9 +303,10 @@ fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
 
 /// Returns whether the last digit is a valid check digit of a Chinese identity card number (GB 11643).
 fn is_identity_card(number: &str) -> bool {
-    const WEIGHTS: [u32; 18] = [7, 9, 10, 5, 8, 4, 2, 1, 6, 3, 7, 9, 10, 5, 8, 4, 2, 1];
+    const CHECK_DIGIT_WEIGHTS: [u32; 18] = [7, 9, 10, 5, 8, 4, 2, 1, 6, 3, 7, 9, 10, 5, 8, 4, 2, 1];
     let digits = number.bytes().map(|byte| u32::from(byte - b'0'));
-    number.len() == 18 && digits.zip(WEIGHTS).map(|(digit, weight)| digit * weight).sum::<u32>() % 11 == 1
+    number.len() == 18
+        && digits.zip(CHECK_DIGIT_WEIGHTS).map(|(digit, weight)| digit * weight).sum::<u32>() % 11 == 1
 }
 
 fn narrow_digit(character: char) -> char {
@@ -313,13 +315,13 @@ fn narrow_digit(character: char) -> char {
 }
 
 /// Parses a customer number, accepting the formats that programs and spreadsheets produce.
-fn number(cell: &str) -> Result<u64, String> {
+fn parse_customer_number(cell: &str) -> Result<u64, String> {
     if is_scientific_notation(cell) {
         return Err(format!("'{cell}' was truncated by a spreadsheet: save the column as text"));
     }
     // Chinese and Japanese input methods type full-width digits.
     let narrow: String = cell.chars().map(narrow_digit).collect();
-    let plain = plain_number(&narrow).map_or(narrow.as_str().into(), |(digits, _)| digits);
+    let plain = parse_formatted_integer(&narrow).map_or(narrow.as_str().into(), |(digits, _)| digits);
     let digits = strip_leading_zeros(&plain).unwrap_or(&plain);
     let number = digits.parse().ok().filter(|number| *number > 0);
     number.ok_or_else(|| format!("'{cell}' is not a valid customer number"))
@@ -332,7 +334,7 @@ mod tests {
     use super::*;
 
     /// Returns the number, name and address of each row, or its error.
-    fn rows(text: &str) -> Vec<String> {
+    fn describe_imported_rows(text: &str) -> Vec<String> {
         let mut import = CustomerImport::open(text.as_bytes(), None).unwrap();
         let mut rows = Vec::new();
         loop {
@@ -354,16 +356,19 @@ mod tests {
     fn column_name_variants_are_recognised() {
         let chinese =
             "客户资料,,\n\n客户号,姓名,身份证号码,手机\n001003,王伟,440301199003071234,138\n1004.0,李娜,,\n";
-        assert_eq!(rows(chinese), ["1003 王伟 |  | 440301199003071234", "1004 李娜 |  | "]);
-        assert_eq!(rows("id,name\n１００９,A\n"), ["1009 A |  | "]);
+        assert_eq!(describe_imported_rows(chinese), ["1003 王伟 |  | 440301199003071234", "1004 李娜 |  | "]);
+        assert_eq!(describe_imported_rows("id,name\n１００９,A\n"), ["1009 A |  | "]);
         let parts = "City;Last name;First name;Customer No;Street\nShenzhen;Wang;Wei;1,003;\"1, Main Road\"\n;;;;\nBerlin;张;三;5;\n";
-        assert_eq!(rows(parts), ["1003 Wei Wang | 1, Main Road, Shenzhen | ", "5 张三 | Berlin | "]);
+        assert_eq!(
+            describe_imported_rows(parts),
+            ["1003 Wei Wang | 1, Main Road, Shenzhen | ", "5 张三 | Berlin | "]
+        );
     }
 
     #[test]
     fn rounded_identity_number_is_rejected() {
         let text = "customer,name,identity\n1,A,440301199003071234.0\n2,B,440301199003071000\n3,C,440301199003073000\n4,D,3201234567890010\n";
-        let results = rows(text);
+        let results = describe_imported_rows(text);
         assert_eq!(results[0], "1 A |  | 440301199003071234");
         assert!(
             results[1].starts_with("line 3: identity: '440301199003071000' ends in zeros"),
@@ -375,10 +380,10 @@ mod tests {
 
     #[test]
     fn conflicting_names_and_unknown_columns_are_reported() {
-        let results = rows("customer,name\n1001,Wang Wei\n1001,wang wei\n1001,Li Na\n");
+        let results = describe_imported_rows("customer,name\n1001,Wang Wei\n1001,wang wei\n1001,Li Na\n");
         assert_eq!(results[2], "line 4: customer 1001 has a different name on line 2");
         let text = "Kundennummer;Name;Strasse;PLZ;Ort;Filiale\n5;Anna;Hauptstr. 5;01067;Dresden;7\n";
-        assert_eq!(rows(text), ["5 Anna | Hauptstr. 5, 01067, Dresden | "]);
+        assert_eq!(describe_imported_rows(text), ["5 Anna | Hauptstr. 5, 01067, Dresden | "]);
         let import = CustomerImport::open(text.as_bytes(), None).unwrap();
         assert_eq!(import.unknown_columns(), ["Filiale"]);
     }
@@ -386,7 +391,7 @@ mod tests {
     #[test]
     fn invalid_row_is_reported_with_its_line() {
         let text = "customer,name,identity\n1.00E+05,A,\nx,B,\n7,C,4.40301E+17\n8,D,1\n0,E,\n";
-        let results = rows(text);
+        let results = describe_imported_rows(text);
         assert!(results[0].starts_with("line 2: '1.00E+05' was truncated"), "{results:?}");
         assert_eq!(results[1], "line 3: 'x' is not a valid customer number");
         assert!(results[2].starts_with("line 4: identity: '4.40301E+17' was truncated"), "{results:?}");
@@ -435,7 +440,7 @@ mod tests {
 
     #[test]
     fn error_that_ends_the_import_says_so() {
-        let results = rows(&format!("id,name\n1,{}\n2,B\n", "x".repeat(2 << 20)));
+        let results = describe_imported_rows(&format!("id,name\n1,{}\n2,B\n", "x".repeat(2 << 20)));
         assert!(
             results.len() == 1 && results[0].ends_with("the rest of the file was not read)"),
             "{results:?}"

@@ -41,6 +41,6 @@ pub use request::{
     ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, FoundCustomer,
     export_bucket, text_key,
 };
-pub use sealed::{BUCKETS, EntryKey, EntryKind, SealedEntry};
+pub use sealed::{EntryKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 pub use search::SearchIndex;
-pub use store::{CustomerStore, purpose};
+pub use store::{CustomerStore, build_purpose_entry};

@@ -10,7 +10,7 @@
 //! **Limits.** Matching is literal: 张 does not match 張, and Zhang matches 张伟 only if the customer's other
 //! name contains it. An identity or telephone number must contain a digit.
 
-use crate::bigram_filter::{BigramFilter, columns_of};
+use crate::bigram_filter::{BigramFilter, bigram_columns};
 use crate::details::{CustomerDetails, DetailField};
 use fen_tabular::canonical_name;
 use memchr::memmem::Finder;
@@ -21,7 +21,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
 /// The separator between names.
-const SEPARATOR: u8 = b'\n';
+const NAME_SEPARATOR: u8 = b'\n';
 
 /// Size of a chunk of names, in bytes. Chunks are divided among threads.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -90,7 +90,7 @@ fn respell(text: &str, spelling: fn(char) -> Option<&'static str>) -> String {
 }
 
 /// Returns the normalised spellings of a customer's names: Müller is both `muller` and `mueller`.
-fn spellings(details: &CustomerDetails) -> impl Iterator<Item = String> {
+fn name_spellings(details: &CustomerDetails) -> impl Iterator<Item = String> {
     [DetailField::Name, DetailField::OtherName].into_iter().flat_map(move |field| {
         let name = details.get(field);
         let has_other =
@@ -102,11 +102,11 @@ fn spellings(details: &CustomerDetails) -> impl Iterator<Item = String> {
 
 /// Returns the individual identity and telephone numbers of the fields that list several.
 fn listed_numbers(details: &CustomerDetails) -> impl Iterator<Item = &str> {
-    const SEPARATORS: [char; 6] = [',', ';', '/', '\n', '，', '、'];
+    const NUMBER_LIST_SEPARATORS: [char; 6] = [',', ';', '/', '\n', '，', '、'];
     let fields = [DetailField::Identity, DetailField::Phone].map(|field| details.get(field));
     // A slash may also be part of a number, as in 030/123456.
-    let lists = fields.into_iter().filter(|text| text.contains(SEPARATORS));
-    lists.flat_map(|text| text.split([',', ';', '\n']).chain(text.split(SEPARATORS)))
+    let lists = fields.into_iter().filter(|text| text.contains(NUMBER_LIST_SEPARATORS));
+    lists.flat_map(|text| text.split([',', ';', '\n']).chain(text.split(NUMBER_LIST_SEPARATORS)))
 }
 
 /// Returns the hash used to match a number in full, or 0 if the text is not such a number.
@@ -131,15 +131,15 @@ impl NameQuery {
     /// Parses a query. Returns `None` if the text has no letter or digit.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let text: String = text.nfc().collect();
-        let query = Self::literal(&text)?;
-        let passport = Self::literal(&respell(&text.to_lowercase(), passport_spelling));
+        let query = Self::parse_literal(&text)?;
+        let passport = Self::parse_literal(&respell(&text.to_lowercase(), passport_spelling));
         Some(Self {
             passport: passport.filter(|other| other.full_text != query.full_text).map(Box::new),
             ..query
         })
     }
 
-    fn literal(text: &str) -> Option<Self> {
+    fn parse_literal(text: &str) -> Option<Self> {
         let mut words: Vec<String> = text
             .split(|character: char| !character.is_alphanumeric())
             .map(normalize)
@@ -157,7 +157,7 @@ impl NameQuery {
 
     /// Returns whether a customer matches the query.
     pub(crate) fn matches(&self, details: &CustomerDetails) -> bool {
-        let names = spellings(details).collect::<Vec<_>>().join("\n");
+        let names = name_spellings(details).collect::<Vec<_>>().join("\n");
         let is_number = |text: &str| self.number_hash != 0 && normalize(text) == self.full_text;
         self.words.iter().all(|word| names.contains(word))
             || is_number(details.get(DetailField::Identity))
@@ -185,7 +185,7 @@ struct NameChunk {
 impl NameChunk {
     fn new() -> Self {
         Self {
-            text: vec![SEPARATOR],
+            text: vec![NAME_SEPARATOR],
             starts: Vec::new(),
             rows: Vec::new(),
             bounds: (u32::MAX, 0),
@@ -195,7 +195,7 @@ impl NameChunk {
         }
     }
 
-    fn span(&self, position: usize) -> Range<usize> {
+    fn name_byte_range(&self, position: usize) -> Range<usize> {
         let to_offset = |start: &u32| usize::try_from(*start).unwrap_or(usize::MAX);
         let end = self.starts.get(position + 1).map_or(self.text.len() - 1, to_offset);
         self.starts.get(position).map_or(end, to_offset)..end + 1
@@ -203,11 +203,11 @@ impl NameChunk {
 
     /// Returns the customers whose names contain all of `parts`, stopping once the matches from all chunks
     /// reach the limit.
-    fn scan(&self, parts: &NameParts<'_>, (found, limit): (&AtomicUsize, usize)) -> Vec<u32> {
+    fn find_matching_rows(&self, parts: &NameParts<'_>, (found, limit): (&AtomicUsize, usize)) -> Vec<u32> {
         let mut rows = Vec::new();
         for position in self.bigrams.candidates(&parts.columns) {
             let Some(row) = self.rows.get(position) else { break };
-            let names = &self.text[self.span(position)];
+            let names = &self.text[self.name_byte_range(position)];
             if parts.finders.iter().all(|finder| finder.find(names).is_some()) {
                 rows.push(*row);
                 if found.fetch_add(1, Ordering::Relaxed) + 1 >= limit {
@@ -227,7 +227,7 @@ struct NameParts<'a> {
 
 impl<'a> NameParts<'a> {
     fn new(texts: &[&'a str]) -> Self {
-        let mut columns: Vec<usize> = texts.iter().flat_map(|text| columns_of(text)).collect();
+        let mut columns: Vec<usize> = texts.iter().flat_map(|text| bigram_columns(text)).collect();
         columns.sort_unstable();
         columns.dedup();
         Self { finders: texts.iter().map(|text| Finder::new(*text)).collect(), columns }
@@ -249,14 +249,14 @@ impl NameIndex {
         chunk.bounds = (chunk.bounds.0.min(row), chunk.bounds.1.max(row));
         let from = chunk.text.len() - 1;
         chunk.listed_hashes.extend(listed_numbers(details).map(|number| (row, hash_number(number))));
-        for name in spellings(details) {
+        for name in name_spellings(details) {
             if !name.is_empty() {
                 chunk.text.extend_from_slice(name.as_bytes());
-                chunk.text.push(SEPARATOR);
+                chunk.text.push(NAME_SEPARATOR);
             }
         }
         let names = std::str::from_utf8(&chunk.text[from..]).unwrap_or_default();
-        chunk.bigrams.add(chunk.rows.len() - 1, names);
+        chunk.bigrams.add_customer(chunk.rows.len() - 1, names);
         chunk
             .number_hashes
             .push([DetailField::Identity, DetailField::Phone].map(|field| hash_number(details.get(field))));
@@ -279,7 +279,7 @@ impl NameIndex {
             for position in 0..chunk.rows.len() {
                 let row = chunk.rows[position];
                 if (*first..=*last).contains(&row) && removed.binary_search(&row).is_ok() {
-                    let span = chunk.span(position);
+                    let span = chunk.name_byte_range(position);
                     chunk.text[span.start + 1..span.end - 1].fill(0);
                     chunk.number_hashes[position] = [0; 2];
                     chunk.bigrams.remove(position);
@@ -291,12 +291,12 @@ impl NameIndex {
     /// Returns a limited number of matching rows: exact name matches first, then prefix matches.
     pub(crate) fn find(&self, query: &NameQuery, limit: usize) -> Vec<u32> {
         let words: Vec<&str> = query.words.iter().map(String::as_str).collect();
-        let mut found = self.by_number(query.number_hash, limit);
-        let substring_matches = self.scan(&words, limit);
+        let mut found = self.find_by_number_hash(query.number_hash, limit);
+        let substring_matches = self.find_substring_matches(&words, limit);
         if substring_matches.len() >= limit {
-            let prefix_matches = self.scan(&[&format!("\n{}", query.full_text)], limit);
+            let prefix_matches = self.find_substring_matches(&[&format!("\n{}", query.full_text)], limit);
             if prefix_matches.len() >= limit {
-                found.extend(self.scan(&[&format!("\n{}\n", query.full_text)], limit));
+                found.extend(self.find_substring_matches(&[&format!("\n{}\n", query.full_text)], limit));
             }
             found.extend(prefix_matches);
         }
@@ -308,7 +308,7 @@ impl NameIndex {
         found
     }
 
-    fn by_number(&self, hash: u32, limit: usize) -> Vec<u32> {
+    fn find_by_number_hash(&self, hash: u32, limit: usize) -> Vec<u32> {
         if hash == 0 {
             return Vec::new();
         }
@@ -326,11 +326,11 @@ impl NameIndex {
         found
     }
 
-    fn scan(&self, texts: &[&str], limit: usize) -> Vec<u32> {
+    fn find_substring_matches(&self, texts: &[&str], limit: usize) -> Vec<u32> {
         let (parts, found) = (NameParts::new(texts), AtomicUsize::new(0));
         self.scan_in_parallel(&|chunk| {
             if found.load(Ordering::Relaxed) < limit {
-                chunk.scan(&parts, (&found, limit))
+                chunk.find_matching_rows(&parts, (&found, limit))
             } else {
                 Vec::new()
             }
@@ -359,12 +359,12 @@ impl NameIndex {
 mod tests {
     use super::*;
 
-    fn customer(name: &str, other: &str, identity: &str) -> CustomerDetails {
+    fn sample_customer(name: &str, other: &str, identity: &str) -> CustomerDetails {
         let details = CustomerDetails::default().with(DetailField::Name, name);
         details.with(DetailField::OtherName, other).with(DetailField::Identity, identity)
     }
 
-    fn found(index: &NameIndex, text: &str) -> Vec<u32> {
+    fn search_rows(index: &NameIndex, text: &str) -> Vec<u32> {
         NameQuery::parse(text).map_or_else(Vec::new, |query| index.find(&query, 100))
     }
 
@@ -372,10 +372,10 @@ mod tests {
     fn any_substring_of_a_name_matches() {
         let mut index = NameIndex::default();
         let all = [
-            customer("王伟", "Wang Wei", "440301199003071234"),
-            customer("José Müller-Ortiz", "", "X 12 34 56"),
-            customer("买买提·阿不都", "Memet Abdu", ""),
-            customer("王小伟", "WANG Xiaowei", ""),
+            sample_customer("王伟", "Wang Wei", "440301199003071234"),
+            sample_customer("José Müller-Ortiz", "", "X 12 34 56"),
+            sample_customer("买买提·阿不都", "Memet Abdu", ""),
+            sample_customer("王小伟", "WANG Xiaowei", ""),
         ];
         for (row, details) in (0..).zip(&all) {
             index.add(row, details);
@@ -397,14 +397,14 @@ mod tests {
             ("wangjose", &[]),
             ("...", &[]),
         ] {
-            assert_eq!(found(&index, text), rows, "{text}");
+            assert_eq!(search_rows(&index, text), rows, "{text}");
             for (row, details) in (0..).zip(&all) {
                 let is_match = NameQuery::parse(text).is_some_and(|query| query.matches(details));
                 assert_eq!(is_match, rows.contains(&row), "{text} {row}");
             }
         }
         index.remove(&[0]);
-        assert_eq!((found(&index, "王"), found(&index, "440301199003071234")), (vec![3], vec![]));
+        assert_eq!((search_rows(&index, "王"), search_rows(&index, "440301199003071234")), (vec![3], vec![]));
     }
 
     #[test]
@@ -416,11 +416,11 @@ mod tests {
                 150_002 => "Li Na".to_owned(),
                 _ => format!("Ali {row}"),
             };
-            index.add(row, &customer(&name, "", ""));
+            index.add(row, &sample_customer(&name, "", ""));
         }
-        assert_eq!(found(&index, "li")[..2], [150_001, 150_002]);
-        assert_eq!(found(&index, "li").len(), 100);
-        assert_eq!(found(&index, "ali 199999"), [199_999]);
+        assert_eq!(search_rows(&index, "li")[..2], [150_001, 150_002]);
+        assert_eq!(search_rows(&index, "li").len(), 100);
+        assert_eq!(search_rows(&index, "ali 199999"), [199_999]);
     }
 
     #[test]
@@ -433,14 +433,14 @@ mod tests {
             ("Yıldız Oʼbrien", "", ["YILDIZ", "obrien", "o'brien"]),
             ("A", "X12345, 030/654321; Y98765", ["x12345", "030 654321", "Y98765"]),
         ] {
-            let (mut index, details) = (NameIndex::default(), customer(name, "", identity));
+            let (mut index, details) = (NameIndex::default(), sample_customer(name, "", identity));
             index.add(0, &details);
             for query in queries {
-                assert_eq!(found(&index, query), [0], "{query}");
+                assert_eq!(search_rows(&index, query), [0], "{query}");
                 assert!(NameQuery::parse(query).is_some_and(|query| query.matches(&details)), "{query}");
             }
             index.remove(&[0]);
-            assert!(queries.iter().all(|query| found(&index, query).is_empty()), "{name}");
+            assert!(queries.iter().all(|query| search_rows(&index, query).is_empty()), "{name}");
         }
     }
 }

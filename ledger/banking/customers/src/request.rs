@@ -1,7 +1,7 @@
 //! Requests to the customer file. They are the same for a local directory and for a cluster.
 
 use crate::details::CustomerDetails;
-use crate::sealed::{BUCKETS, EntryKind, SealedEntry};
+use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use data_encoding::BASE64;
 use fen_connection::ConnectionError;
 use serde::{Deserialize, Serialize};
@@ -169,7 +169,7 @@ pub fn export_bucket(
     let CustomerReply::Copied(entries) = file.execute(CustomerRequest::Copy(bucket))? else {
         return Err(response_mismatch());
     };
-    Ok(EntryPage { entries, next: bucket.checked_add(1).filter(|next| *next < BUCKETS) })
+    Ok(EntryPage { entries, next: bucket.checked_add(1).filter(|next| *next < TOTAL_BUCKET_COUNT) })
 }
 
 fn response_mismatch() -> ConnectionError {
@@ -208,7 +208,7 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See [`CustomerFile::execute`].
-    pub fn names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
+    pub fn lookup_names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
         let mut by_customer = HashMap::new();
         for chunk in customers.chunks(CUSTOMERS_MAX) {
             let CustomerReply::Names(names) = self.execute(CustomerRequest::Names(chunk.to_vec()))? else {
@@ -224,7 +224,7 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See `CustomerFile`.
-    pub fn purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, ConnectionError> {
+    pub fn lookup_payment_purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, ConnectionError> {
         let mut results = Vec::new();
         for chunk in payments.chunks(CUSTOMERS_MAX) {
             let CustomerReply::Names(texts) = self.execute(CustomerRequest::Purposes(chunk.to_vec()))? else {
@@ -239,7 +239,7 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See `CustomerFile`.
-    pub fn find(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, ConnectionError> {
+    pub fn find_by_name(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, ConnectionError> {
         let CustomerReply::Found(found) =
             self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
         else {
@@ -252,7 +252,7 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See `CustomerFile`.
-    pub fn details(&self, customer: u64) -> Result<Option<CustomerDetails>, ConnectionError> {
+    pub fn lookup_details(&self, customer: u64) -> Result<Option<CustomerDetails>, ConnectionError> {
         let CustomerReply::Details(details) = self.execute(CustomerRequest::Read(customer))? else {
             return Err(response_mismatch());
         };
@@ -263,7 +263,10 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See `CustomerFile`.
-    pub fn change(&self, changes: Vec<(u64, CustomerDetails)>) -> Result<Vec<String>, ConnectionError> {
+    pub fn upsert_customers(
+        &self,
+        changes: Vec<(u64, CustomerDetails)>,
+    ) -> Result<Vec<String>, ConnectionError> {
         let CustomerReply::Done { missing } = self.execute(CustomerRequest::Change(changes))? else {
             return Err(response_mismatch());
         };

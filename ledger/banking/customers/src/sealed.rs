@@ -17,7 +17,7 @@ pub type EntryKey = [u8; 32];
 
 /// The number of buckets into which entries are partitioned: the first half for customers, the second for
 /// payments. Nodes compare their data bucket by bucket.
-pub const BUCKETS: usize = 8_192;
+pub const TOTAL_BUCKET_COUNT: usize = 8_192;
 
 /// The size of the header that precedes the content.
 pub(crate) const HEADER_BYTES: usize = 53;
@@ -69,7 +69,7 @@ fn associated_data(kind: EntryKind, number: u64) -> Aad<[u8; 9]> {
     Aad::from(bytes)
 }
 
-fn cipher(key: &EntryKey) -> io::Result<LessSafeKey> {
+fn build_cipher(key: &EntryKey) -> io::Result<LessSafeKey> {
     let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| io::Error::other("invalid encryption key"))?;
     Ok(LessSafeKey::new(key))
 }
@@ -93,7 +93,7 @@ impl SealedEntry {
         let mut content = nonce.to_vec();
         serde_json::to_writer(&mut content, details)?;
         let aad = associated_data(kind, number);
-        let tag = cipher(&key)?
+        let tag = build_cipher(&key)?
             .seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), aad, &mut content[NONCE_LEN..])
             .map_err(rng_error)?;
         content.extend_from_slice(tag.as_ref());
@@ -121,7 +121,7 @@ impl SealedEntry {
     }
 
     /// Creates the tombstone of an erased entry.
-    pub(crate) fn erased((kind, number): (EntryKind, u64), version: u64) -> Self {
+    pub(crate) fn tombstone((kind, number): (EntryKind, u64), version: u64) -> Self {
         Self { kind, number, version, key: [0; 32], content: Vec::new() }
     }
 
@@ -139,7 +139,8 @@ impl SealedEntry {
         let corrupt = || io::Error::other(format!("{kind:?} {number}: the stored entry is corrupt"));
         let (nonce, sealed) = self.content.split_first_chunk_mut::<NONCE_LEN>().ok_or_else(corrupt)?;
         let aad = associated_data(self.kind, self.number);
-        let plaintext = cipher(&self.key)?.open_in_place(Nonce::assume_unique_for_key(*nonce), aad, sealed);
+        let plaintext =
+            build_cipher(&self.key)?.open_in_place(Nonce::assume_unique_for_key(*nonce), aad, sealed);
         serde_json::from_slice(plaintext.map_err(|_| corrupt())?).map_err(io::Error::other)
     }
 
@@ -202,10 +203,10 @@ mod tests {
         }
         let mut bytes = Vec::new();
         sealed.encode(&mut bytes);
-        SealedEntry::erased((EntryKind::Payment, 9), 3).encode(&mut bytes);
+        SealedEntry::tombstone((EntryKind::Payment, 9), 3).encode(&mut bytes);
         assert_eq!(
             SealedEntry::decode_all(&bytes).unwrap(),
-            [sealed, SealedEntry::erased((EntryKind::Payment, 9), 3)]
+            [sealed, SealedEntry::tombstone((EntryKind::Payment, 9), 3)]
         );
         for end in 1..bytes.len() {
             let read = SealedEntry::decode_all(&bytes[..end]);

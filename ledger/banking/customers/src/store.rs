@@ -8,7 +8,7 @@ use crate::details::{CustomerDetails, DetailField};
 use crate::entries::EntryStore;
 use crate::entry_table;
 use crate::request::{CustomerFile, CustomerReply, CustomerRequest, FoundCustomer};
-use crate::sealed::{BUCKETS, EntryKind, SealedEntry};
+use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use crate::search::RESULTS_MAX;
 use data_encoding::BASE64;
 use fen_connection::ConnectionError;
@@ -17,7 +17,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-const _: () = assert!(BUCKETS == 2 * entry_table::BUCKETS, "each kind has half of the buckets");
+const _: () =
+    assert!(TOTAL_BUCKET_COUNT == 2 * entry_table::BUCKET_COUNT, "each kind has half of the buckets");
 
 /// The local storage of the customer file. See the module documentation.
 pub struct CustomerStore {
@@ -30,7 +31,7 @@ fn invalid_input(reason: String) -> io::Error {
 }
 
 /// Builds the entry for a payment's purpose and payer.
-pub fn purpose(payer: u64, text: &str) -> CustomerDetails {
+pub fn build_purpose_entry(payer: u64, text: &str) -> CustomerDetails {
     CustomerDetails::default().with(DetailField::Name, &payer.to_string()).with(DetailField::OtherName, text)
 }
 
@@ -54,7 +55,7 @@ impl CustomerStore {
     /// # Errors
     /// Returns an error if the files cannot be read.
     pub fn load_names(&self) -> io::Result<()> {
-        self.customers.find("0", 1).map(|_| ())
+        self.customers.find_matching_entries("0", 1).map(|_| ())
     }
 
     /// Serves a read-only request.
@@ -70,14 +71,14 @@ impl CustomerStore {
             CustomerRequest::Names(customers) => texts(&self.customers, DetailField::Name, customers)?,
             CustomerRequest::Purposes(payments) => texts(&self.payments, DetailField::OtherName, payments)?,
             CustomerRequest::Find { text, limit } => {
-                let found = self.customers.find(text, (*limit).min(RESULTS_MAX))?;
+                let found = self.customers.find_matching_entries(text, (*limit).min(RESULTS_MAX))?;
                 let found = found.into_iter().map(|(customer, details)| FoundCustomer { customer, details });
                 CustomerReply::Found(found.collect())
             }
             CustomerRequest::Read(customer) => CustomerReply::Details(self.customers.read(*customer)?),
             CustomerRequest::Copy(bucket) => {
                 let mut bytes = Vec::new();
-                self.bucket(*bucket)?.iter().for_each(|entry| entry.encode(&mut bytes));
+                self.bucket_entries(*bucket)?.iter().for_each(|entry| entry.encode(&mut bytes));
                 CustomerReply::Copied(BASE64.encode(&bytes))
             }
             CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
@@ -91,7 +92,7 @@ impl CustomerStore {
     ///
     /// # Errors
     /// Returns an error if the request is invalid or the files cannot be read.
-    pub fn prepare(&self, request: &CustomerRequest, now: u64) -> io::Result<Vec<SealedEntry>> {
+    pub fn prepare_entries(&self, request: &CustomerRequest, now: u64) -> io::Result<Vec<SealedEntry>> {
         match request {
             CustomerRequest::Change(changes) => {
                 let mut by_customer: BTreeMap<u64, CustomerDetails> = BTreeMap::new();
@@ -102,7 +103,7 @@ impl CustomerStore {
                 self.customers.prepare_updates(by_customer, now)
             }
             CustomerRequest::Explain { payment, payer, text } => {
-                let purpose = purpose(*payer, text);
+                let purpose = build_purpose_entry(*payer, text);
                 purpose.validation_error().map_or(Ok(()), |error| Err(invalid_input(error)))?;
                 self.payments.prepare_updates([(*payment, purpose)].into(), now)
             }
@@ -112,7 +113,7 @@ impl CustomerStore {
                     invalid_input(format!("customer {customer} has no entry in the customer file"))
                 })?;
                 let payer = customer.to_string();
-                let payment_texts = self.payments.find(&payer, usize::MAX)?.into_iter();
+                let payment_texts = self.payments.find_matching_entries(&payer, usize::MAX)?.into_iter();
                 let payment_texts =
                     payment_texts.filter(|(_, purpose)| purpose.get(DetailField::Name) == payer);
                 let payment_texts = payment_texts
@@ -131,37 +132,37 @@ impl CustomerStore {
     ///
     /// # Errors
     /// Returns an error if the files cannot be accessed.
-    pub fn put(&self, entries: Vec<SealedEntry>) -> io::Result<usize> {
+    pub fn store_if_newer(&self, entries: Vec<SealedEntry>) -> io::Result<usize> {
         let (customers, payments) = entries.into_iter().partition(|entry| entry.kind == EntryKind::Customer);
-        Ok(self.customers.put(customers)? + self.payments.put(payments)?)
+        Ok(self.customers.store_if_newer(customers)? + self.payments.store_if_newer(payments)?)
     }
 
     /// Returns one digest per bucket. Two stores with the same contents have equal digests.
     ///
     /// # Errors
     /// Returns an error if the files cannot be read.
-    pub fn digests(&self) -> io::Result<Vec<u64>> {
-        Ok([self.customers.digests()?, self.payments.digests()?].concat())
+    pub fn bucket_digests(&self) -> io::Result<Vec<u64>> {
+        Ok([self.customers.bucket_digests()?, self.payments.bucket_digests()?].concat())
     }
 
     /// Returns the kind of the entries in a bucket.
-    pub fn kind_of(bucket: usize) -> EntryKind {
-        if bucket < entry_table::BUCKETS { EntryKind::Customer } else { EntryKind::Payment }
+    pub fn bucket_kind(bucket: usize) -> EntryKind {
+        if bucket < entry_table::BUCKET_COUNT { EntryKind::Customer } else { EntryKind::Payment }
     }
 
     /// Returns the number and version of each entry in a bucket.
     ///
     /// # Errors
     /// Returns an error if the files cannot be read.
-    pub fn versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
-        self.store_for(Self::kind_of(bucket)).versions(bucket % entry_table::BUCKETS)
+    pub fn bucket_versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
+        self.store_for(Self::bucket_kind(bucket)).bucket_versions(bucket % entry_table::BUCKET_COUNT)
     }
 
     /// Returns entries in their stored, encrypted form, for replication or backup.
     ///
     /// # Errors
     /// Returns an error if the files cannot be read.
-    pub fn sealed(&self, kind: EntryKind, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
+    pub fn sealed_entries(&self, kind: EntryKind, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
         self.store_for(kind).encrypted_entries(numbers)
     }
 
@@ -169,9 +170,9 @@ impl CustomerStore {
     ///
     /// # Errors
     /// Returns an error if the files cannot be read.
-    pub fn bucket(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
-        let numbers: Vec<u64> = self.versions(bucket)?.into_iter().map(|(number, _)| number).collect();
-        self.sealed(Self::kind_of(bucket), &numbers)
+    pub fn bucket_entries(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
+        let numbers: Vec<u64> = self.bucket_versions(bucket)?.into_iter().map(|(number, _)| number).collect();
+        self.sealed_entries(Self::bucket_kind(bucket), &numbers)
     }
 }
 
@@ -179,16 +180,16 @@ impl CustomerStore {
 impl CustomerFile for CustomerStore {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         if let Some(error) = request.validation_error() {
-            return Err(ConnectionError::invalid(error));
+            return Err(ConnectionError::invalid_request(error));
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let result = self
-            .prepare(&request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
-            .and_then(|customers| self.put(customers))
+            .prepare_entries(&request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
+            .and_then(|customers| self.store_if_newer(customers))
             .and_then(|_| self.query(&request));
         result.map_err(|error| {
             if error.kind() == io::ErrorKind::InvalidInput {
-                ConnectionError::invalid(error.to_string())
+                ConnectionError::invalid_request(error.to_string())
             } else {
                 ConnectionError::Unreachable(format!("customer file: {error}"))
             }
@@ -203,21 +204,27 @@ mod tests {
     use super::*;
     use std::path::Path;
 
-    fn change(store: &CustomerStore, customer: u64, field: DetailField, text: &str, now: u64) {
+    fn set_customer_field(store: &CustomerStore, customer: u64, field: DetailField, text: &str, now: u64) {
         let changes = vec![(customer, CustomerDetails::default().with(field, text))];
-        store.put(store.prepare(&CustomerRequest::Change(changes), now).unwrap()).unwrap();
+        store.store_if_newer(store.prepare_entries(&CustomerRequest::Change(changes), now).unwrap()).unwrap();
     }
 
     fn name(store: &CustomerStore, customer: u64) -> Option<String> {
         store.customers.read(customer).unwrap().map(|details| details.get(DetailField::Name).to_owned())
     }
 
-    fn numbers(store: &CustomerStore, text: &str) -> Vec<u64> {
-        store.customers.find(text, 10).unwrap().iter().map(|(customer, _)| *customer).collect()
+    fn search_customer_numbers(store: &CustomerStore, text: &str) -> Vec<u64> {
+        store
+            .customers
+            .find_matching_entries(text, 10)
+            .unwrap()
+            .iter()
+            .map(|(customer, _)| *customer)
+            .collect()
     }
 
     /// Returns the concatenated contents of both files.
-    fn bytes(directory: &Path) -> Vec<u8> {
+    fn read_store_files(directory: &Path) -> Vec<u8> {
         ["keys", "records"].iter().flat_map(|name| std::fs::read(directory.join(name)).unwrap()).collect()
     }
 
@@ -226,40 +233,47 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("customers");
         let store = CustomerStore::new(&path, 0);
-        assert_eq!((name(&store, 7), numbers(&store, "wang")), (None, vec![]));
+        assert_eq!((name(&store, 7), search_customer_numbers(&store, "wang")), (None, vec![]));
         assert!(!path.exists(), "a query must not create files");
         for (customer, text) in [(7, "Wang Wei"), (8, "Wang Min"), (9, "Li Na")] {
-            change(&store, customer, DetailField::Name, text, 1);
+            set_customer_field(&store, customer, DetailField::Name, text, 1);
         }
-        assert_eq!(numbers(&store, "wang"), [7, 8]);
-        change(&store, 7, DetailField::Phone, "138 0013 8000", 2);
-        change(&store, 8, DetailField::Name, "Zhao Min", 2);
-        assert_eq!((numbers(&store, "wang"), numbers(&store, "13800138000")), (vec![7], vec![7]));
-        let rejected = store.prepare(&CustomerRequest::Change(vec![(5, CustomerDetails::default())]), 3);
+        assert_eq!(search_customer_numbers(&store, "wang"), [7, 8]);
+        set_customer_field(&store, 7, DetailField::Phone, "138 0013 8000", 2);
+        set_customer_field(&store, 8, DetailField::Name, "Zhao Min", 2);
+        assert_eq!(
+            (search_customer_numbers(&store, "wang"), search_customer_numbers(&store, "13800138000")),
+            (vec![7], vec![7])
+        );
+        let rejected =
+            store.prepare_entries(&CustomerRequest::Change(vec![(5, CustomerDetails::default())]), 3);
         assert!(rejected.unwrap_err().to_string().contains("customer 5 has no name"));
         assert!(
-            !bytes(&path).windows(4).any(|window| window == b"Wang"),
+            !read_store_files(&path).windows(4).any(|window| window == b"Wang"),
             "names are not stored in plaintext"
         );
 
         for store in [store, CustomerStore::new(&path, 0)] {
             assert_eq!(name(&store, 7).as_deref(), Some("Wang Wei"));
             assert_eq!(store.customers.read(7).unwrap().unwrap().get(DetailField::Phone), "138 0013 8000");
-            assert_eq!((name(&store, 8).as_deref(), numbers(&store, "min")), (Some("Zhao Min"), vec![8]));
+            assert_eq!(
+                (name(&store, 8).as_deref(), search_customer_numbers(&store, "min")),
+                (Some("Zhao Min"), vec![8])
+            );
         }
         let store = CustomerStore::new(&path, 0);
-        let before = store.sealed(EntryKind::Customer, &[7]).unwrap().pop().unwrap();
-        assert_eq!(numbers(&store, "wei"), [7]);
-        store.put(store.prepare(&CustomerRequest::Erase(7), 3).unwrap()).unwrap();
-        assert!(store.prepare(&CustomerRequest::Erase(7), 4).is_err(), "once");
-        assert_eq!((name(&store, 7), numbers(&store, "wei")), (None, vec![]));
-        let remaining = bytes(&path);
+        let before = store.sealed_entries(EntryKind::Customer, &[7]).unwrap().pop().unwrap();
+        assert_eq!(search_customer_numbers(&store, "wei"), [7]);
+        store.store_if_newer(store.prepare_entries(&CustomerRequest::Erase(7), 3).unwrap()).unwrap();
+        assert!(store.prepare_entries(&CustomerRequest::Erase(7), 4).is_err(), "once");
+        assert_eq!((name(&store, 7), search_customer_numbers(&store, "wei")), (None, vec![]));
+        let remaining = read_store_files(&path);
         assert!(!remaining.windows(32).any(|window| window == before.key), "the key is destroyed");
         assert!(!remaining.windows(before.content.len()).any(|window| window == before.content));
-        assert_eq!(store.put(vec![before]).unwrap(), 0, "an erased entry cannot be restored");
+        assert_eq!(store.store_if_newer(vec![before]).unwrap(), 0, "an erased entry cannot be restored");
         let reopened = CustomerStore::new(&path, 0);
         assert_eq!((name(&reopened, 7), name(&reopened, 9).as_deref()), (None, Some("Li Na")));
-        change(&reopened, 7, DetailField::Name, "Wang Wei", 5);
+        set_customer_field(&reopened, 7, DetailField::Name, "Wang Wei", 5);
         assert_eq!(name(&reopened, 7).as_deref(), Some("Wang Wei"), "re-created under a new key");
     }
 
@@ -269,19 +283,25 @@ mod tests {
         let [one, other] =
             [1, 2].map(|node| CustomerStore::new(directory.path().join(node.to_string()), node));
         for customer in 1..200 {
-            change(if customer % 3 == 0 { &one } else { &other }, customer, DetailField::Name, "A", customer);
+            set_customer_field(
+                if customer % 3 == 0 { &one } else { &other },
+                customer,
+                DetailField::Name,
+                "A",
+                customer,
+            );
         }
-        change(&one, 3, DetailField::Name, "B", 1);
-        other.put(one.sealed(EntryKind::Customer, &[3, 6]).unwrap()).unwrap();
-        change(&other, 3, DetailField::Name, "C", 1);
-        one.put(one.prepare(&CustomerRequest::Erase(6), 500).unwrap()).unwrap();
-        assert_ne!(one.digests().unwrap(), other.digests().unwrap());
+        set_customer_field(&one, 3, DetailField::Name, "B", 1);
+        other.store_if_newer(one.sealed_entries(EntryKind::Customer, &[3, 6]).unwrap()).unwrap();
+        set_customer_field(&other, 3, DetailField::Name, "C", 1);
+        one.store_if_newer(one.prepare_entries(&CustomerRequest::Erase(6), 500).unwrap()).unwrap();
+        assert_ne!(one.bucket_digests().unwrap(), other.bucket_digests().unwrap());
         for (from, to) in [(&one, &other), (&other, &one)] {
-            for bucket in 0..BUCKETS {
-                to.put(from.bucket(bucket).unwrap()).unwrap();
+            for bucket in 0..TOTAL_BUCKET_COUNT {
+                to.store_if_newer(from.bucket_entries(bucket).unwrap()).unwrap();
             }
         }
-        assert_eq!(one.digests().unwrap(), other.digests().unwrap());
+        assert_eq!(one.bucket_digests().unwrap(), other.bucket_digests().unwrap());
         for store in [&one, &other] {
             assert_eq!(
                 (name(store, 3).as_deref(), name(store, 6), name(store, 7).as_deref()),
@@ -295,12 +315,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let store = CustomerStore::new(directory.path(), 0);
         for (customer, name) in [(1, "Müller"), (2, "Mueller"), (3, "Muller")] {
-            change(&store, customer, DetailField::Name, name, 1);
+            set_customer_field(&store, customer, DetailField::Name, name, 1);
         }
         for (text, expected) in
             [("MÜLLER", vec![1, 2, 3]), ("mu\u{308}ller", vec![1, 2, 3]), ("mueller", vec![1, 2])]
         {
-            let mut found = numbers(&store, text);
+            let mut found = search_customer_numbers(&store, text);
             found.sort_unstable();
             assert_eq!(found, expected, "{text}");
         }
@@ -310,27 +330,30 @@ mod tests {
     fn unchanged_customer_is_not_stored_again() {
         let directory = tempfile::tempdir().unwrap();
         let store = CustomerStore::new(directory.path(), 0);
-        change(&store, 7, DetailField::Name, "Wang Wei", 1);
-        let before = bytes(directory.path());
-        change(&store, 7, DetailField::Name, "Wang Wei", 2);
-        assert_eq!(bytes(directory.path()), before);
-        change(&store, 7, DetailField::Phone, "138", 3);
-        assert_ne!(bytes(directory.path()), before);
+        set_customer_field(&store, 7, DetailField::Name, "Wang Wei", 1);
+        let before = read_store_files(directory.path());
+        set_customer_field(&store, 7, DetailField::Name, "Wang Wei", 2);
+        assert_eq!(read_store_files(directory.path()), before);
+        set_customer_field(&store, 7, DetailField::Phone, "138", 3);
+        assert_ne!(read_store_files(directory.path()), before);
     }
 
     #[test]
     fn batch_may_contain_a_customer_twice() {
         let directory = tempfile::tempdir().unwrap();
         let store = CustomerStore::new(directory.path().join("customers"), 0);
-        assert_eq!(numbers(&store, "x"), Vec::<u64>::new());
+        assert_eq!(search_customer_numbers(&store, "x"), Vec::<u64>::new());
         let named = |version, name| {
             let details = CustomerDetails::default().with(DetailField::Name, name);
             SealedEntry::seal((EntryKind::Customer, 5), version, None, &details).unwrap()
         };
-        store.put(vec![named(1, "First"), named(2, "Second")]).unwrap();
+        store.store_if_newer(vec![named(1, "First"), named(2, "Second")]).unwrap();
         for store in [&store, &CustomerStore::new(directory.path().join("customers"), 0)] {
             assert_eq!(name(store, 5).as_deref(), Some("Second"));
-            assert_eq!((numbers(store, "first"), numbers(store, "second")), (vec![], vec![5]));
+            assert_eq!(
+                (search_customer_numbers(store, "first"), search_customer_numbers(store, "second")),
+                (vec![], vec![5])
+            );
         }
     }
 
@@ -339,10 +362,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let store = CustomerStore::new(directory.path().join("customers"), 0);
         for customer in [7, 77] {
-            change(&store, customer, DetailField::Name, "A", 1);
+            set_customer_field(&store, customer, DetailField::Name, "A", 1);
             let explain =
                 CustomerRequest::Explain { payment: customer + 1, payer: customer, text: "Rent".to_owned() };
-            store.put(store.prepare(&explain, 1).unwrap()).unwrap();
+            store.store_if_newer(store.prepare_entries(&explain, 1).unwrap()).unwrap();
         }
         let purposes = || {
             let CustomerReply::Names(texts) =
@@ -353,7 +376,7 @@ mod tests {
             texts
         };
         assert_eq!(purposes(), [Some("Rent".to_owned()), Some("Rent".to_owned()), None]);
-        store.put(store.prepare(&CustomerRequest::Erase(7), 2).unwrap()).unwrap();
+        store.store_if_newer(store.prepare_entries(&CustomerRequest::Erase(7), 2).unwrap()).unwrap();
         assert_eq!(purposes(), [None, Some("Rent".to_owned()), None]);
     }
 }

@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use ttf_parser::{Face, name_id};
 
-const REGULAR: &[u8] = include_bytes!("../fonts/NotoSans-Regular.ttf");
-const BOLD: &[u8] = include_bytes!("../fonts/NotoSans-Bold.ttf");
+const REGULAR_FONT: &[u8] = include_bytes!("../fonts/NotoSans-Regular.ttf");
+const BOLD_FONT: &[u8] = include_bytes!("../fonts/NotoSans-Bold.ttf");
 
 /// The directories that are searched for fonts.
 const FONT_DIRECTORIES: [&str; 5] = [
@@ -62,7 +62,7 @@ pub(crate) struct FontFile {
 
 impl FontFile {
     /// Parses the font. Returns `None` if it is corrupt.
-    pub(crate) fn face(&self) -> Option<Face<'_>> {
+    pub(crate) fn parse_face(&self) -> Option<Face<'_>> {
         Face::parse(&self.data, self.index).ok()
     }
 
@@ -72,7 +72,7 @@ impl FontFile {
         let count = ttf_parser::fonts_in_collection(&data).unwrap_or(1);
         let is_simplified = |index: &u32| {
             let face = Face::parse(&data, *index).ok();
-            face.is_some_and(|face| names_of(&face, name_id::FAMILY).any(|name| name.ends_with(" SC")))
+            face.is_some_and(|face| font_names(&face, name_id::FAMILY).any(|name| name.ends_with(" SC")))
         };
         let index = (0..count).find(is_simplified).unwrap_or(0);
         Face::parse(&data, index).ok()?;
@@ -81,7 +81,7 @@ impl FontFile {
 }
 
 /// Returns the font's names that have the name table id `id`.
-pub(crate) fn names_of(face: &Face<'_>, id: u16) -> impl Iterator<Item = String> {
+pub(crate) fn font_names(face: &Face<'_>, id: u16) -> impl Iterator<Item = String> {
     face.names().into_iter().filter_map(move |name| (name.name_id == id).then(|| name.to_string())?)
 }
 
@@ -113,7 +113,7 @@ pub struct Fonts {
 impl Fonts {
     /// Creates the font set. The bank's settings may specify a custom font.
     pub fn new(settings: &DocumentSettings) -> Self {
-        let bundled = [REGULAR, BOLD].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
+        let bundled = [REGULAR_FONT, BOLD_FONT].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
         Self {
             bundled,
             configured_path: settings.font.clone(),
@@ -220,7 +220,7 @@ pub(crate) struct GlyphCache<'f> {
     missing: Option<char>,
 }
 
-fn glyph_of(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
+fn lookup_glyph(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
     let glyph = face.glyph_index(character)?;
     let advance = f32::from(face.glyph_hor_advance(glyph).unwrap_or_default());
     Some(Glyph { id: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
@@ -228,11 +228,11 @@ fn glyph_of(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
 
 impl<'f> GlyphCache<'f> {
     pub(crate) fn new(fonts: &'f Fonts) -> Self {
-        let bundled = fonts.bundled.each_ref().map(FontFile::face);
+        let bundled = fonts.bundled.each_ref().map(FontFile::parse_face);
         Self { fonts, bundled, cache: HashMap::new(), missing: None }
     }
 
-    pub(crate) fn find(&mut self, character: char, is_bold: bool) -> Glyph {
+    pub(crate) fn find_glyph(&mut self, character: char, is_bold: bool) -> Glyph {
         if let Some(cached) = self.cache.get(&(character, is_bold)) {
             return *cached;
         }
@@ -250,13 +250,13 @@ impl<'f> GlyphCache<'f> {
 
     fn look_up(&self, character: char, is_bold: bool) -> Option<Glyph> {
         let (index, kind) = if is_bold { (1, FaceKind::Bold) } else { (0, FaceKind::Regular) };
-        let bundled = self.bundled[index].as_ref().and_then(|face| glyph_of(face, kind, character));
+        let bundled = self.bundled[index].as_ref().and_then(|face| lookup_glyph(face, kind, character));
         bundled.or_else(|| {
             if needs_shaping(character) {
                 return None;
             }
             self.fonts.fallbacks().iter().enumerate().find_map(|(index, font)| {
-                glyph_of(&font.file()?.face()?, FaceKind::Fallback(index), character)
+                lookup_glyph(&font.file()?.parse_face()?, FaceKind::Fallback(index), character)
             })
         })
     }
@@ -267,7 +267,7 @@ impl<'f> GlyphCache<'f> {
     }
 
     /// Returns an error if any letter so far had no glyph.
-    pub(crate) fn check(&self) -> Result<(), DocumentError> {
+    pub(crate) fn check_no_missing_glyphs(&self) -> Result<(), DocumentError> {
         let Some(character) = self.missing else { return Ok(()) };
         self.fonts.is_incomplete.store(true, Ordering::Relaxed);
         Err(DocumentError::NoFont(character))

@@ -62,7 +62,7 @@ impl CustomerDocument {
     ///
     /// # Errors
     /// Returns an error if a document needs a font that is not installed.
-    pub fn render_with(
+    pub fn render_combined_pdf(
         &self,
         others: &[Self],
         settings: &DocumentSettings,

@@ -24,11 +24,11 @@ pub(crate) struct LoanWithAccount {
 }
 
 impl LoanWithAccount {
-    pub(crate) fn money(&self, minor: MinorUnits) -> String {
+    pub(crate) fn format_amount(&self, minor: MinorUnits) -> String {
         money(self.ledger, minor.0)
     }
 
-    fn money_in(&self, minor: MinorUnits) -> String {
+    fn format_with_currency(&self, minor: MinorUnits) -> String {
         format_money(self.ledger, minor.0.unsigned_abs())
     }
 
@@ -39,7 +39,7 @@ impl LoanWithAccount {
 
 impl DocumentSource<'_> {
     /// Looks up a loan for a letter about its instalments, which a write-off has closed.
-    pub(crate) fn loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
+    pub(crate) fn loan_not_written_off(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let entry = self.any_loan(number)?;
         if entry.loan.state == "written_off" {
             return Err(entry.written_off());
@@ -84,21 +84,21 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the loan does not exist or a ledger query fails.
-    pub fn schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
+    pub fn build_schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
         let entry = self.any_loan(number)?;
         let loan = &entry.loan;
-        let mut document = self.document_for(entry.account, texts.schedule);
+        let mut document = self.new_addressed_document(entry.account, texts.schedule);
         document.file_name = format!("schedule-{}", entry.name);
         document.add_fact(texts.loan, entry.name.clone());
         document.add_fact(texts.account, account_name(entry.account));
-        document.add_fact(texts.drawn, entry.money_in(loan.drawn));
+        document.add_fact(texts.drawn, entry.format_with_currency(loan.drawn));
         let today =
             Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
         let settles_today = fill!(texts.settles_today, date = today);
         if loan.state == "written_off" {
             // A node of release 0.3.0 does not report the amount.
-            let amount = entry.money_in(loan.recoverable.ok_or_else(|| entry.written_off())?);
+            let amount = entry.format_with_currency(loan.recoverable.ok_or_else(|| entry.written_off())?);
             document.add_fact(&settles_today, amount.clone());
             document.text.push(fill!(texts.written_off_text, loan = entry.name, amount));
             return Ok(document);
@@ -107,13 +107,13 @@ impl DocumentSource<'_> {
         if let Some(cost) = &loan.annual_cost {
             document.add_fact(texts.yearly_cost, format!("{cost} %"));
         }
-        document.add_fact(&settles_today, entry.money_in(loan.payoff));
+        document.add_fact(&settles_today, entry.format_with_currency(loan.payoff));
         document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(instalment_table(texts, &entry, loan.instalments.iter()));
         Ok(document)
     }
 
-    pub(crate) fn greeting(&self, name: &str) -> String {
+    pub(crate) fn format_greeting(&self, name: &str) -> String {
         let texts = DocumentLabels::of(self.language);
         if name.is_empty() { texts.dear_customer.to_owned() } else { fill!(texts.dear, name) }
     }
@@ -152,7 +152,7 @@ pub(crate) fn instalment_table<'a>(
         &headers.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>(),
     );
     let cells = |leading: [String; 2], amounts: &[i128; 8]| {
-        let amounts = visible_columns.iter().map(|column| entry.money(MinorUnits(amounts[*column])));
+        let amounts = visible_columns.iter().map(|column| entry.format_amount(MinorUnits(amounts[*column])));
         leading.into_iter().chain(amounts).collect::<Vec<String>>()
     };
     let mut sums = [0_i128; 8];

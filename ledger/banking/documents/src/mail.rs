@@ -17,7 +17,7 @@ use std::process::{Command, Stdio};
 /// The number of characters per line in a message.
 const LINE_LENGTH: usize = 76;
 /// The MIME boundary. It cannot occur in base64 output.
-const BOUNDARY: &str = "=_fen_paper";
+const MIME_BOUNDARY: &str = "=_fen_paper";
 
 /// Returns whether `text` is a single e-mail address, with no characters that could start another header line
 /// or add recipients.
@@ -28,7 +28,7 @@ pub fn is_address(text: &str) -> bool {
 }
 
 /// Encodes bytes as base64, in lines short enough for any mail server.
-fn base64(bytes: &[u8]) -> String {
+fn encode_base64_lines(bytes: &[u8]) -> String {
     let encoded = BASE64.encode(bytes);
     let lines = encoded.as_bytes().chunks(LINE_LENGTH).map(|line| String::from_utf8_lossy(line) + "\r\n");
     lines.collect()
@@ -51,7 +51,7 @@ fn encode_header(text: &str) -> String {
 
 impl CustomerDocument {
     /// Builds an e-mail with this document attached. `file` is the rendered document.
-    fn message(
+    fn build_email(
         &self,
         to: &str,
         (format, file): (DocumentFormat, &[u8]),
@@ -67,7 +67,7 @@ impl CustomerDocument {
             "" => settings.mail.from.clone(),
             bank => format!("{} <{}>", encode_header(bank), settings.mail.from),
         };
-        let (subject, body) = (encode_header(&self.title), base64(text.as_bytes()));
+        let (subject, body) = (encode_header(&self.title), encode_base64_lines(text.as_bytes()));
         let (file_name, media_type) =
             (format!("{}.{}", self.file_name, format.extension()), format.media_type());
         let now = jiff::Timestamp::now();
@@ -76,11 +76,11 @@ impl CustomerDocument {
         let message_id = format!("<{}.{}@{domain}>", now.as_nanosecond(), std::process::id());
         format!(
             "Date: {date}\r\nMessage-ID: {message_id}\r\nFrom: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMIME-Version: 1.0\r\n\
-             Content-Type: multipart/mixed; boundary=\"{BOUNDARY}\"\r\n\r\n\
-             --{BOUNDARY}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: base64\r\n\r\n{body}\
-             --{BOUNDARY}\r\nContent-Type: {media_type}\r\nContent-Transfer-Encoding: base64\r\n\
-             Content-Disposition: attachment; filename=\"{file_name}\"\r\n\r\n{}--{BOUNDARY}--\r\n",
-            base64(file)
+             Content-Type: multipart/mixed; boundary=\"{MIME_BOUNDARY}\"\r\n\r\n\
+             --{MIME_BOUNDARY}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: base64\r\n\r\n{body}\
+             --{MIME_BOUNDARY}\r\nContent-Type: {media_type}\r\nContent-Transfer-Encoding: base64\r\n\
+             Content-Disposition: attachment; filename=\"{file_name}\"\r\n\r\n{}--{MIME_BOUNDARY}--\r\n",
+            encode_base64_lines(file)
         )
     }
 
@@ -114,7 +114,7 @@ impl CustomerDocument {
         let written = child
             .stdin
             .take()
-            .map_or(Ok(()), |mut message| message.write_all(self.message(to, file, settings).as_bytes()));
+            .map_or(Ok(()), |mut message| message.write_all(self.build_email(to, file, settings).as_bytes()));
         let status = child.wait().map_err(|error| send_error(&error))?;
         if !status.success() {
             return Err(send_error(&status));
@@ -149,7 +149,7 @@ mod tests {
         let document =
             CustomerDocument { title, file_name: "statement-1001".to_owned(), ..CustomerDocument::default() };
         let settings = DocumentSettings { bank: "Small Bank".to_owned(), ..DocumentSettings::default() };
-        let message = document.message("a@b.c", (DocumentFormat::Csv, &[7; 500]), &settings);
+        let message = document.build_email("a@b.c", (DocumentFormat::Csv, &[7; 500]), &settings);
         assert!(message.lines().all(|line| line.len() <= 100), "{message}");
         assert!(message.contains("filename=\"statement-1001.csv\"") && message.contains("To: a@b.c\r\n"));
         assert!(message.starts_with("Date: ") && message.contains(" +0000\r\nMessage-ID: <"), "{message}");

@@ -37,7 +37,7 @@ impl SentStatements {
     ///
     /// # Errors
     /// Returns an error if the list cannot be read.
-    pub fn registered(files: &Path) -> io::Result<Vec<Self>> {
+    pub fn registered_directories(files: &Path) -> io::Result<Vec<Self>> {
         let list = read_if_present(&files.join(DIRECTORIES_FILE))?;
         Ok(list.lines().filter(|line| !line.is_empty()).map(|line| Self(line.into())).collect())
     }
@@ -48,7 +48,7 @@ impl SentStatements {
     /// Returns an error if the list cannot be written.
     pub fn register(&self, files: &Path) -> io::Result<()> {
         let path = self.0.canonicalize()?;
-        if Self::registered(files)?.iter().any(|known| known.0 == path) {
+        if Self::registered_directories(files)?.iter().any(|known| known.0 == path) {
             return Ok(());
         }
         fs::create_dir_all(files)?;
@@ -59,7 +59,7 @@ impl SentStatements {
     ///
     /// # Errors
     /// Returns an error if the index cannot be written.
-    pub fn record(&self, file_name: &str, customers: &BTreeSet<u64>) -> io::Result<()> {
+    pub fn record_named_customers(&self, file_name: &str, customers: &BTreeSet<u64>) -> io::Result<()> {
         let numbers: Vec<String> = customers.iter().map(u64::to_string).collect();
         append_line(&self.0.join(INDEX_FILE), &format!("{file_name} {} ", numbers.join(" ")))
     }
@@ -76,7 +76,8 @@ impl SentStatements {
             .map(|(name, numbers)| (name, numbers.split(' ').filter_map(|text| text.parse().ok()).collect()))
             .collect();
         let named: BTreeSet<u64> = files.iter().flat_map(|(_, numbers)| numbers.iter().copied()).collect();
-        let present = customers.names(&named.into_iter().collect::<Vec<u64>>()).map_err(io::Error::other)?;
+        let present =
+            customers.lookup_names(&named.into_iter().collect::<Vec<u64>>()).map_err(io::Error::other)?;
         for (name, numbers) in &files {
             let Some(name) = Path::new(name).file_name() else { continue };
             let path = self.0.join(name);

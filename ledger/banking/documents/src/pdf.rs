@@ -4,35 +4,35 @@
 use crate::error::DocumentError;
 use crate::fonts::{FaceKind, Fonts, Glyph, GlyphCache};
 use crate::model::{CustomerDocument, DocumentTable};
-use crate::pdf_writer::{DocumentInfo, PAGE, PdfDocument};
+use crate::pdf_writer::{DocumentInfo, PAGE_SIZE_POINTS, PdfDocument};
 use crate::script::is_ideographic;
 use crate::settings::DocumentSettings;
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
 
 /// The page margin. All dimensions in this module are in points.
-const MARGIN: f32 = 52.0;
-const TOP: f32 = 52.0;
-const BOTTOM: f32 = 784.0;
-const WIDTH: f32 = PAGE.0 - 2.0 * MARGIN;
+const PAGE_MARGIN: f32 = 52.0;
+const CONTENT_TOP: f32 = 52.0;
+const CONTENT_BOTTOM: f32 = 784.0;
+const CONTENT_WIDTH: f32 = PAGE_SIZE_POINTS.0 - 2.0 * PAGE_MARGIN;
 /// The gap between table columns.
-const GAP: f32 = 10.0;
+const COLUMN_GAP: f32 = 10.0;
 /// The line height, as a multiple of the font size.
-const LEADING: f32 = 1.4;
+const LINE_HEIGHT_FACTOR: f32 = 1.4;
 /// The width of the label column for facts.
 const FACT_LABEL_WIDTH: f32 = 165.0;
 /// A grey dark enough to be legible from any printer.
-const GREY: u8 = 90;
+const MUTED_GREY: u8 = 90;
 
 /// A text style.
 #[derive(Clone, Copy)]
-struct Style {
+struct TextStyle {
     size: f32,
     is_bold: bool,
     grey: u8,
 }
 
-impl Style {
+impl TextStyle {
     const fn plain(size: f32) -> Self {
         Self { size, is_bold: false, grey: 0 }
     }
@@ -42,17 +42,17 @@ impl Style {
     }
 
     const fn muted(size: f32) -> Self {
-        Self { size, is_bold: false, grey: GREY }
+        Self { size, is_bold: false, grey: MUTED_GREY }
     }
 
-    fn height(self) -> f32 {
-        self.size * LEADING
+    fn line_height(self) -> f32 {
+        self.size * LINE_HEIGHT_FACTOR
     }
 }
 
 /// An element on a page.
 enum PageElement {
-    Text { x: f32, y: f32, style: Style, text: String },
+    Text { x: f32, y: f32, style: TextStyle, text: String },
     Rule { y: f32, thickness: f32 },
 }
 
@@ -67,12 +67,14 @@ struct PageLayout<'f> {
 }
 
 impl PageLayout<'_> {
-    fn width(&mut self, text: &str, style: Style) -> f32 {
-        text.chars().map(|character| self.glyphs.find(character, style.is_bold).advance * style.size).sum()
+    fn text_width(&mut self, text: &str, style: TextStyle) -> f32 {
+        text.chars()
+            .map(|character| self.glyphs.find_glyph(character, style.is_bold).advance * style.size)
+            .sum()
     }
 
     /// Wraps text into lines. Breaks between words, and between any two Chinese characters.
-    fn wrap(&mut self, text: &str, style: Style, width: f32) -> Vec<String> {
+    fn wrap_text(&mut self, text: &str, style: TextStyle, width: f32) -> Vec<String> {
         let mut lines = Vec::new();
         let (mut line, mut line_width, mut break_at) = (String::new(), 0.0, 0);
         for character in text.chars() {
@@ -81,12 +83,12 @@ impl PageLayout<'_> {
                 (line_width, break_at) = (0.0, 0);
                 continue;
             }
-            let glyph = self.glyphs.find(character, style.is_bold);
+            let glyph = self.glyphs.find_glyph(character, style.is_bold);
             let advance = glyph.advance * style.size;
             if line_width + advance > width && !line.is_empty() && character != ' ' {
                 let rest = if break_at > 0 { line.split_off(break_at) } else { String::new() };
                 lines.push(std::mem::replace(&mut line, rest));
-                line_width = self.width(&line, style);
+                line_width = self.text_width(&line, style);
                 break_at = 0;
             }
             let is_wide = is_ideographic(character);
@@ -109,28 +111,28 @@ impl PageLayout<'_> {
         }
     }
 
-    fn text(&mut self, x: f32, y: f32, style: Style, text: String) {
+    fn add_text(&mut self, x: f32, y: f32, style: TextStyle, text: String) {
         if !text.is_empty() {
             self.push(PageElement::Text { x, y: y + style.size, style, text });
         }
     }
 
-    fn rule(&mut self, thickness: f32) {
+    fn add_horizontal_rule(&mut self, thickness: f32) {
         let y = self.y;
         self.push(PageElement::Rule { y, thickness });
     }
 
     fn begin_page(&mut self) {
         self.pages.push(Vec::new());
-        self.y = TOP;
+        self.y = CONTENT_TOP;
         if self.pages.len() > 1 {
-            self.text(MARGIN, TOP - 20.0, Style::muted(8.0), self.title.clone());
+            self.add_text(PAGE_MARGIN, CONTENT_TOP - 20.0, TextStyle::muted(8.0), self.title.clone());
         }
     }
 
     /// Starts a new page if less than `height` remains on this one.
     fn ensure_space(&mut self, height: f32) -> bool {
-        let overflows = self.y + height > BOTTOM;
+        let overflows = self.y + height > CONTENT_BOTTOM;
         if overflows {
             self.begin_page();
         }
@@ -138,123 +140,129 @@ impl PageLayout<'_> {
     }
 
     /// Lays out a full-width paragraph.
-    fn paragraph(&mut self, text: &str, style: Style) {
-        for line in self.wrap(text, style, WIDTH) {
-            self.ensure_space(style.height());
-            self.text(MARGIN, self.y, style, line);
-            self.y += style.height();
+    fn add_paragraph(&mut self, text: &str, style: TextStyle) {
+        for line in self.wrap_text(text, style, CONTENT_WIDTH) {
+            self.ensure_space(style.line_height());
+            self.add_text(PAGE_MARGIN, self.y, style, line);
+            self.y += style.line_height();
         }
     }
 
     /// Lays out the letterhead, the recipient (positioned for a window envelope) and the title.
-    fn letterhead(&mut self, content: &CustomerDocument, settings: &DocumentSettings) {
+    fn add_letterhead(&mut self, content: &CustomerDocument, settings: &DocumentSettings) {
         self.begin_page();
         if !settings.bank.is_empty() {
-            self.paragraph(&settings.bank, Style::bold(15.0));
+            self.add_paragraph(&settings.bank, TextStyle::bold(15.0));
         }
         for line in &settings.address {
-            self.paragraph(line, Style::muted(8.5));
+            self.add_paragraph(line, TextStyle::muted(8.5));
         }
-        self.y = self.y.max(TOP + 34.0) + 8.0;
-        self.rule(0.8);
+        self.y = self.y.max(CONTENT_TOP + 34.0) + 8.0;
+        self.add_horizontal_rule(0.8);
         self.y = self.y.max(118.0) + 14.0;
         for line in &content.holder {
-            self.paragraph(line, Style::plain(10.5));
+            self.add_paragraph(line, TextStyle::plain(10.5));
         }
         self.y = self.y.max(190.0) + 14.0;
-        self.paragraph(&content.title, Style::bold(17.0));
+        self.add_paragraph(&content.title, TextStyle::bold(17.0));
         self.y += 8.0;
     }
 
-    fn facts(&mut self, facts: &[(String, String)]) {
-        let (name_style, style) = (Style::muted(9.5), Style::plain(9.5));
+    fn add_facts(&mut self, facts: &[(String, String)]) {
+        let (name_style, style) = (TextStyle::muted(9.5), TextStyle::plain(9.5));
         for (name, value) in facts {
-            let lines = self.wrap(value, style, WIDTH - FACT_LABEL_WIDTH);
-            self.ensure_space(style.height() * count_as_f32(lines.len()));
-            self.text(MARGIN, self.y, name_style, name.clone());
+            let lines = self.wrap_text(value, style, CONTENT_WIDTH - FACT_LABEL_WIDTH);
+            self.ensure_space(style.line_height() * count_as_f32(lines.len()));
+            self.add_text(PAGE_MARGIN, self.y, name_style, name.clone());
             for line in lines {
-                self.text(MARGIN + FACT_LABEL_WIDTH, self.y, style, line);
-                self.y += style.height();
+                self.add_text(PAGE_MARGIN + FACT_LABEL_WIDTH, self.y, style, line);
+                self.y += style.line_height();
             }
         }
         self.y += 10.0;
     }
 
-    fn table(&mut self, table: &DocumentTable) {
-        let style = if table.columns.len() > 6 { Style::plain(8.0) } else { Style::plain(8.5) };
+    fn add_table(&mut self, table: &DocumentTable) {
+        let style = if table.columns.len() > 6 { TextStyle::plain(8.0) } else { TextStyle::plain(8.5) };
         let (widths, style) = self.fit_columns(table, style);
         self.table_header(table, &widths, style);
         for (row_index, row) in table.rows.iter().enumerate() {
-            let style = Style { is_bold: table.bold_rows.contains(&row_index), ..style };
+            let style = TextStyle { is_bold: table.bold_rows.contains(&row_index), ..style };
             let cells: Vec<Vec<String>> =
-                row.iter().zip(&widths).map(|(cell, width)| self.wrap(cell, style, *width)).collect();
-            let height = style.height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
+                row.iter().zip(&widths).map(|(cell, width)| self.wrap_text(cell, style, *width)).collect();
+            let height = style.line_height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
             if self.ensure_space(height + 5.0) {
-                self.table_header(table, &widths, Style { is_bold: false, ..style });
+                self.table_header(table, &widths, TextStyle { is_bold: false, ..style });
             }
             self.y += 2.5;
-            self.cells(table, &widths, style, cells);
+            self.add_row_cells(table, &widths, style, cells);
             self.y += height + 2.5;
-            self.rule(0.25);
+            self.add_horizontal_rule(0.25);
         }
         self.y += 12.0;
     }
 
-    fn table_header(&mut self, table: &DocumentTable, widths: &[f32], style: Style) {
-        let style = Style { is_bold: true, ..style };
+    fn table_header(&mut self, table: &DocumentTable, widths: &[f32], style: TextStyle) {
+        let style = TextStyle { is_bold: true, ..style };
         let cells: Vec<Vec<String>> = table
             .columns
             .iter()
             .zip(widths)
-            .map(|(column, width)| self.wrap(&column.name, style, *width))
+            .map(|(column, width)| self.wrap_text(&column.name, style, *width))
             .collect();
-        let height = style.height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
+        let height = style.line_height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
         self.ensure_space(height + 24.0);
-        self.cells(table, widths, style, cells);
+        self.add_row_cells(table, widths, style, cells);
         self.y += height + 3.0;
-        self.rule(0.8);
+        self.add_horizontal_rule(0.8);
     }
 
-    fn cells(&mut self, table: &DocumentTable, widths: &[f32], style: Style, cells: Vec<Vec<String>>) {
-        let mut x = MARGIN;
+    fn add_row_cells(
+        &mut self,
+        table: &DocumentTable,
+        widths: &[f32],
+        style: TextStyle,
+        cells: Vec<Vec<String>>,
+    ) {
+        let mut x = PAGE_MARGIN;
         for ((lines, width), column) in cells.into_iter().zip(widths).zip(&table.columns) {
             let mut y = self.y;
             for line in lines {
-                let shift = if column.is_numeric { width - self.width(&line, style) } else { 0.0 };
-                self.text(x + shift, y, style, line);
-                y += style.height();
+                let shift = if column.is_numeric { width - self.text_width(&line, style) } else { 0.0 };
+                self.add_text(x + shift, y, style, line);
+                y += style.line_height();
             }
-            x += width + GAP;
+            x += width + COLUMN_GAP;
         }
     }
 
     /// Returns the narrowest width at which a column breaks no word, and the width at which it needs no
     /// wrapping.
-    fn measure_column(&mut self, table: &DocumentTable, index: usize, style: Style) -> (f32, f32) {
+    fn measure_column(&mut self, table: &DocumentTable, index: usize, style: TextStyle) -> (f32, f32) {
         /// The widest word of a text column that is kept on one line. Dates are much narrower.
         const WORD_WIDTH_MAX: f32 = 110.0;
-        let (column, bold) = (&table.columns[index], Style { is_bold: true, ..style });
+        let (column, bold) = (&table.columns[index], TextStyle { is_bold: true, ..style });
         // A short header, such as `Paid out`, also stays on one line.
-        let (mut word, mut full) = (self.width(&column.name, bold).min(WORD_WIDTH_MAX / 2.0), 0.0_f32);
+        let (mut word, mut full) = (self.text_width(&column.name, bold).min(WORD_WIDTH_MAX / 2.0), 0.0_f32);
         for cell in table.rows.iter().filter_map(|row| row.get(index)).chain([&column.name]) {
-            full = full.max(self.width(cell, bold));
-            word = cell.split(' ').fold(word, |widest, part| widest.max(self.width(part, bold)));
+            full = full.max(self.text_width(cell, bold));
+            word = cell.split(' ').fold(word, |widest, part| widest.max(self.text_width(part, bold)));
         }
         (if column.is_numeric { word } else { word.min(WORD_WIDTH_MAX) } + 1.0, full + 1.0)
     }
 
     /// Computes the column widths and the font size. Dates and amounts are never broken: long text wraps, and
     /// if that is not enough, the font shrinks.
-    fn fit_columns(&mut self, table: &DocumentTable, style: Style) -> (Vec<f32>, Style) {
+    fn fit_columns(&mut self, table: &DocumentTable, style: TextStyle) -> (Vec<f32>, TextStyle) {
         let measured: Vec<(f32, f32)> =
             (0..table.columns.len()).map(|index| self.measure_column(table, index, style)).collect();
-        let available = WIDTH - GAP * count_as_f32(table.columns.len().saturating_sub(1));
+        let available = CONTENT_WIDTH - COLUMN_GAP * count_as_f32(table.columns.len().saturating_sub(1));
         let narrowest: f32 = measured.iter().map(|(narrowest, _)| narrowest).sum();
         let full: f32 = measured.iter().map(|(_, full)| full).sum();
         if narrowest >= available {
             let scale = available / narrowest;
             let widths = measured.iter().map(|(narrowest, _)| narrowest * scale).collect();
-            return (widths, Style { size: style.size * scale, ..style });
+            return (widths, TextStyle { size: style.size * scale, ..style });
         }
         if full > available {
             let share = (available - narrowest) / (full - narrowest);
@@ -310,32 +318,32 @@ fn add_pages(
 ) -> Result<(), DocumentError> {
     let title = [settings.bank.as_str(), &content.title, content.holder.first().map_or("", String::as_str)];
     let title = title.iter().filter(|part| !part.is_empty()).copied().collect::<Vec<_>>().join(" · ");
-    let mut layout = PageLayout { glyphs: GlyphCache::new(fonts), pages: Vec::new(), y: TOP, title };
-    layout.letterhead(content, settings);
+    let mut layout = PageLayout { glyphs: GlyphCache::new(fonts), pages: Vec::new(), y: CONTENT_TOP, title };
+    layout.add_letterhead(content, settings);
     for text in content.text.iter().chain(&content.closing).chain([&settings.footer]) {
-        layout.width(text, Style::plain(10.0));
+        layout.text_width(text, TextStyle::plain(10.0));
     }
-    layout.glyphs.check()?;
-    layout.facts(&content.facts);
+    layout.glyphs.check_no_missing_glyphs()?;
+    layout.add_facts(&content.facts);
     for text in &content.text {
-        layout.paragraph(text, Style::plain(10.0));
+        layout.add_paragraph(text, TextStyle::plain(10.0));
         layout.y += 8.0;
     }
     if let Some(table) = &content.table {
-        layout.table(table);
+        layout.add_table(table);
     }
     for text in &content.closing {
-        layout.paragraph(text, Style::plain(9.5));
+        layout.add_paragraph(text, TextStyle::plain(9.5));
         layout.y += 6.0;
     }
     if layout.glyphs.has_missing() {
-        layout.paragraph(DocumentLabels::of(content.language).unprintable, Style::muted(8.5));
+        layout.add_paragraph(DocumentLabels::of(content.language).unprintable, TextStyle::muted(8.5));
     }
     add_footers(&mut layout, content, settings);
     let PageLayout { mut glyphs, pages, .. } = layout;
     for element in pages {
         for element in element {
-            draw(document, &mut glyphs, element);
+            draw_element(document, &mut glyphs, element);
         }
         document.end_page();
     }
@@ -344,24 +352,24 @@ fn add_pages(
 
 /// Adds the bank's footer and the page number to each page.
 fn add_footers(layout: &mut PageLayout<'_>, content: &CustomerDocument, settings: &DocumentSettings) {
-    let (style, y, count) = (Style::muted(8.0), BOTTOM + 20.0, layout.pages.len());
+    let (style, y, count) = (TextStyle::muted(8.0), CONTENT_BOTTOM + 20.0, layout.pages.len());
     let texts = DocumentLabels::of(content.language);
     for index in 0..count {
         let number = fill!(texts.page, page = (index + 1).to_string(), pages = count.to_string());
-        let x = MARGIN + WIDTH - layout.width(&number, style);
+        let x = PAGE_MARGIN + CONTENT_WIDTH - layout.text_width(&number, style);
         let page = &mut layout.pages[index];
         page.push(PageElement::Text { x, y, style, text: number });
         if !settings.footer.is_empty() {
-            page.push(PageElement::Text { x: MARGIN, y, style, text: settings.footer.clone() });
+            page.push(PageElement::Text { x: PAGE_MARGIN, y, style, text: settings.footer.clone() });
         }
     }
 }
 
-fn draw(document: &mut PdfDocument, glyphs: &mut GlyphCache<'_>, element: PageElement) {
+fn draw_element(document: &mut PdfDocument, glyphs: &mut GlyphCache<'_>, element: PageElement) {
     match element {
         PageElement::Rule { y, thickness } => {
             let grey = if thickness < 0.5 { 170 } else { 40 };
-            document.fill((MARGIN, y), (WIDTH, thickness), grey);
+            document.fill_rectangle((PAGE_MARGIN, y), (CONTENT_WIDTH, thickness), grey);
         }
         PageElement::Text { x, y, style, text } => write_text(document, glyphs, (x, y), style, &text),
     }
@@ -372,15 +380,15 @@ fn write_text(
     document: &mut PdfDocument,
     glyphs: &mut GlyphCache<'_>,
     (mut x, y): (f32, f32),
-    style: Style,
+    style: TextStyle,
     text: &str,
 ) {
     let shaped: Vec<(char, Glyph)> =
-        text.chars().map(|character| (character, glyphs.find(character, style.is_bold))).collect();
+        text.chars().map(|character| (character, glyphs.find_glyph(character, style.is_bold))).collect();
     for run in shaped.chunk_by(|one, other| one.1.face == other.1.face) {
         // A fallback font has only one weight, so simulate bold by stroking the glyph outlines.
         let is_synthetic_bold = style.is_bold && matches!(run[0].1.face, FaceKind::Fallback(_));
-        document.text((x, y), (style.size, style.grey), is_synthetic_bold, run);
+        document.draw_text((x, y), (style.size, style.grey), is_synthetic_bold, run);
         x += run.iter().map(|(_, shaped)| shaped.advance * style.size).sum::<f32>();
     }
 }
@@ -391,7 +399,7 @@ mod tests {
     use std::io::Read as _;
 
     /// Returns a file's contents together with all of its decompressed streams.
-    fn decompressed(file: &[u8]) -> String {
+    fn text_with_decompressed_streams(file: &[u8]) -> String {
         let mut out = String::from_utf8_lossy(file).into_owned();
         let offsets_after = |marker: &[u8]| -> Vec<usize> {
             let windows = file.windows(marker.len()).enumerate();
@@ -419,7 +427,7 @@ mod tests {
         let file = write(&content, &settings, &Fonts::new(&settings)).expect("a file");
         let again = write(&content, &settings, &Fonts::new(&settings)).expect("a file");
         assert!(again == file, "output is byte-identical");
-        let text = decompressed(&file);
+        let text = text_with_decompressed_streams(&file);
         assert!(text.contains("/Count 3") && text.contains("FENPDF+NotoSans-Bold"), "{text}");
         // The glyph-to-character map, which viewers use for search.
         assert!(text.contains("> <00E4>") && !text.contains("> <0058>"), "{text}");
@@ -466,10 +474,10 @@ mod tests {
             let mut layout = PageLayout {
                 glyphs: GlyphCache::new(&fonts),
                 pages: vec![Vec::new()],
-                y: TOP,
+                y: CONTENT_TOP,
                 title: String::new(),
             };
-            layout.table(&table);
+            layout.add_table(&table);
             let count = |expected: &str| {
                 let elements = layout.pages.iter().flatten();
                 elements

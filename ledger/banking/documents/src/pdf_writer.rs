@@ -4,7 +4,7 @@
 //! to characters, so that PDF viewers can search and copy text.
 
 use crate::error::DocumentError;
-use crate::fonts::{FaceKind, Fonts, Glyph, names_of};
+use crate::fonts::{FaceKind, Fonts, Glyph, font_names};
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use pdf_writer::types::{CidFontType, FontFlags, SystemInfo, TextRenderingMode, UnicodeCmap};
@@ -15,10 +15,10 @@ use subsetter::GlyphRemapper;
 use ttf_parser::{Face, Tag, name_id};
 
 /// The A4 page size, in points.
-pub(crate) const PAGE: (f32, f32) = (595.0, 842.0);
+pub(crate) const PAGE_SIZE_POINTS: (f32, f32) = (595.0, 842.0);
 
 /// The identity character collection: characters are identified by glyph index.
-const SYSTEM: SystemInfo<'static> =
+const IDENTITY_SYSTEM_INFO: SystemInfo<'static> =
     SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
 
 /// The metadata that PDF viewers display.
@@ -88,20 +88,20 @@ fn grey_fraction(grey: u8) -> f32 {
 }
 
 impl PdfDocument {
-    fn page(&mut self) -> &mut Content {
+    fn current_page(&mut self) -> &mut Content {
         self.page.get_or_insert_with(Content::new)
     }
 
     /// Fills a rectangle. Coordinates are measured from the top left.
-    pub(crate) fn fill(&mut self, (x, y): (f32, f32), (width, height): (f32, f32), grey: u8) {
-        self.page()
+    pub(crate) fn fill_rectangle(&mut self, (x, y): (f32, f32), (width, height): (f32, f32), grey: u8) {
+        self.current_page()
             .set_fill_gray(grey_fraction(grey))
-            .rect(x, PAGE.1 - y - height, width, height)
+            .rect(x, PAGE_SIZE_POINTS.1 - y - height, width, height)
             .fill_nonzero();
     }
 
     /// Draws a run of characters in one font, starting at the left end of the baseline.
-    pub(crate) fn text(
+    pub(crate) fn draw_text(
         &mut self,
         (x, y): (f32, f32),
         (size, grey): (f32, u8),
@@ -115,13 +115,15 @@ impl PdfDocument {
             .iter()
             .flat_map(|(character, glyph)| used.glyph_id(*character, *glyph).to_be_bytes())
             .collect();
-        let page = self.page();
+        let page = self.current_page();
         let mode = if is_synthetic_bold { TextRenderingMode::FillStroke } else { TextRenderingMode::Fill };
         page.set_fill_gray(grey_fraction(grey))
             .set_stroke_gray(grey_fraction(grey))
             .set_line_width(size * 0.02);
         page.begin_text().set_text_rendering_mode(mode).set_font(Name(resource_name(face).as_bytes()), size);
-        page.set_text_matrix([1.0, 0.0, 0.0, 1.0, x, PAGE.1 - y]).show(Str(&glyph_ids)).end_text();
+        page.set_text_matrix([1.0, 0.0, 0.0, 1.0, x, PAGE_SIZE_POINTS.1 - y])
+            .show(Str(&glyph_ids))
+            .end_text();
     }
 
     pub(crate) fn end_page(&mut self) {
@@ -140,7 +142,7 @@ impl PdfDocument {
         for (face, used) in &self.fonts {
             let file = fonts.file(*face).ok_or_else(|| render_error("a font is missing"))?;
             let font = refs.next();
-            embed(&mut pdf, &mut refs, font, used, (&file.data[..], file.index))?;
+            embed_font_subset(&mut pdf, &mut refs, font, used, (&file.data[..], file.index))?;
             embedded.push((*face, font));
         }
         let mut kids = Vec::new();
@@ -149,7 +151,9 @@ impl PdfDocument {
             kids.push(page);
             pdf.stream(stream, &compress(content)?).filter(Filter::FlateDecode);
             let mut page = pdf.page(page);
-            page.media_box(Rect::new(0.0, 0.0, PAGE.0, PAGE.1)).parent(tree).contents(stream);
+            page.media_box(Rect::new(0.0, 0.0, PAGE_SIZE_POINTS.0, PAGE_SIZE_POINTS.1))
+                .parent(tree)
+                .contents(stream);
             let mut resources = page.resources();
             let mut font_resources = resources.fonts();
             for (face, font) in &embedded {
@@ -165,7 +169,7 @@ impl PdfDocument {
 }
 
 /// Embeds the used subset of a font.
-fn embed(
+fn embed_font_subset(
     pdf: &mut Pdf,
     refs: &mut RefAllocator,
     font: Ref,
@@ -188,7 +192,7 @@ fn embed(
         .to_unicode(unicode);
     let mut cid_font = pdf.cid_font(cff_or_cid_font);
     cid_font.subtype(if is_cff { CidFontType::Type0 } else { CidFontType::Type2 });
-    cid_font.base_font(name).system_info(SYSTEM).font_descriptor(descriptor).default_width(0.0);
+    cid_font.base_font(name).system_info(IDENTITY_SYSTEM_INFO).font_descriptor(descriptor).default_width(0.0);
     if !is_cff {
         cid_font.cid_to_gid_map_predefined(Name(b"Identity"));
     }
@@ -201,7 +205,7 @@ fn embed(
         file.pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
     }
     file.finish();
-    let mut map = UnicodeCmap::new(Name(b"Letters"), SYSTEM);
+    let mut map = UnicodeCmap::new(Name(b"Letters"), IDENTITY_SYSTEM_INFO);
     for (subset_id, (character, _)) in (1_u16..).zip(&used.characters) {
         map.pair(subset_id, *character);
     }
@@ -239,6 +243,6 @@ fn write_descriptor(
 
 /// Returns the PostScript name, such as `NotoSans-Regular`.
 fn base_name(face: &Face<'_>) -> String {
-    let name = names_of(face, name_id::POST_SCRIPT_NAME).next().unwrap_or_default();
+    let name = font_names(face, name_id::POST_SCRIPT_NAME).next().unwrap_or_default();
     name.chars().filter(|character| character.is_ascii_alphanumeric() || *character == '-').collect()
 }

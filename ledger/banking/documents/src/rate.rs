@@ -25,7 +25,7 @@ impl DocumentSource<'_> {
     /// date, or a ledger query fails.
     pub fn loan_rate(&self, number: u128, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
-        let entry = self.loan(number)?;
+        let entry = self.loan_not_written_off(number)?;
         let rate = self.format_rate(&entry.loan);
         let rate = rate.ok_or_else(|| {
             DocumentError::NothingToReport(message!("error-loan-has-no-stated-rate", loan = entry.name))
@@ -41,7 +41,7 @@ impl DocumentSource<'_> {
             let message = message!("cli-loan-repriced", product = entry.loan.product_id, from = on);
             return Err(DocumentError::NothingToReport(message));
         }
-        let mut document = self.document_for(entry.account, texts.new_rate);
+        let mut document = self.new_addressed_document(entry.account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", entry.name);
         let (day, name) =
             (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
@@ -51,7 +51,7 @@ impl DocumentSource<'_> {
         if let Some(custom) = self.settings.custom_text("rate", self.language, &placeholders) {
             document.text.push(custom);
         } else {
-            document.text.push(self.greeting(&name));
+            document.text.push(self.format_greeting(&name));
             document.text.push(fill!(texts.rate_text, date = day, loan = entry.name, rate));
         }
         let first = from.to_string();
@@ -98,7 +98,7 @@ impl DocumentSource<'_> {
         let name = account_name(account);
         let no_rate =
             || DocumentError::NothingToReport(message!("error-account-has-no-interest-rate", account = name));
-        let deposit = agreement::deposit(self.connection, account)?.ok_or_else(no_rate)?;
+        let deposit = agreement::latest_deposit(self.connection, account)?.ok_or_else(no_rate)?;
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         let today =
             self.connection.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
@@ -115,7 +115,7 @@ impl DocumentSource<'_> {
         let describe = |period: &RateChange| describe_tiers(texts, ledger, terms.tier_rule, &period.tiers);
         let (current, later) = periods.split_first().ok_or_else(no_rate)?;
         let rate = describe(current);
-        let mut document = self.document_for(account, texts.new_rate);
+        let mut document = self.new_addressed_document(account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", name.replace('/', "-"));
         let (day, holder) =
             (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
@@ -137,7 +137,7 @@ impl DocumentSource<'_> {
         if let Some(custom) = self.settings.custom_text("deposit_rate", self.language, &placeholders) {
             document.text.push(custom);
         } else {
-            document.text.push(self.greeting(&holder));
+            document.text.push(self.format_greeting(&holder));
             document.text.push(fill!(texts.deposit_rate_text, date = day, account = name, rate));
         }
         Ok(document)

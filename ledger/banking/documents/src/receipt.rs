@@ -2,7 +2,7 @@
 
 use crate::error::DocumentError;
 use crate::model::CustomerDocument;
-use crate::postings::payments;
+use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, account_name};
 use crate::statement::is_customer_account;
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
@@ -22,7 +22,7 @@ use fen_workflows::language::spell_amount;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// Returns the period from a transfer's timestamp onwards.
-fn since(transfer: &Transfer) -> Period {
+fn period_since(transfer: &Transfer) -> Period {
     Period::Stamps { min: transfer.timestamp, max: Timestamp::new(u64::MAX - 1) }
 }
 
@@ -32,7 +32,7 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the payment does not exist or moved no money, or if a ledger query fails.
-    pub fn receipt(&self, payment: TransferId) -> Result<CustomerDocument, DocumentError> {
+    pub fn build_receipt(&self, payment: TransferId) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
         let missing = || {
             DocumentError::NotFound(message!(
@@ -41,7 +41,7 @@ impl DocumentSource<'_> {
             ))
         };
         let transfer = self.connection.transfer(payment)?.ok_or_else(missing)?;
-        let transfer = self.posting_of(transfer)?;
+        let transfer = self.find_posting_transfer(transfer)?;
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         if loan_posting(&transfer).is_some() && !is_customer_account(from) && !is_customer_account(to) {
             let message = message!("error-payment-is-internal", payment = format_id(payment.get()));
@@ -51,10 +51,10 @@ impl DocumentSource<'_> {
         let is_by_customer = payer.is_some_and(|payer| {
             payer.flags.contains(fen_book::AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
         });
-        let reversal = self.reversal_of(&transfer)?;
+        let reversal = self.find_reversal(&transfer)?;
         let is_reversed = reversal.is_some() || self.is_reversed_loan_event(&transfer)?;
         let title = if is_reversed { texts.receipt_reversed } else { texts.receipt };
-        let mut document = self.document_for(if is_by_customer { from } else { to }, title);
+        let mut document = self.new_addressed_document(if is_by_customer { from } else { to }, title);
         document.file_name = format!("receipt-{}", format_id(payment.get()));
         if let Some(reversal) = reversal {
             let date = self.booking_date(&reversal)?;
@@ -66,9 +66,10 @@ impl DocumentSource<'_> {
         document.add_fact(texts.made_on, self.booking_date(&transfer)?);
         document.add_fact(texts.amount, format_money(ledger, minor));
         document.add_fact(texts.in_words, spell_amount(self.language, ledger, minor));
-        document.add_fact(texts.from, self.party(from));
-        document.add_fact(texts.to, self.party(to));
-        let purpose = self.customers.and_then(|file| file.purposes(&[text_key(payment.get())]).ok());
+        document.add_fact(texts.from, self.format_party(from));
+        document.add_fact(texts.to, self.format_party(to));
+        let purpose =
+            self.customers.and_then(|file| file.lookup_payment_purposes(&[text_key(payment.get())]).ok());
         let purpose = purpose.and_then(|mut purposes| purposes.pop().flatten());
         if let Some(purpose) = purpose {
             document.add_fact(texts.purpose, purpose);
@@ -83,7 +84,7 @@ impl DocumentSource<'_> {
     }
 
     /// Returns the transfer that moved the money: the transfer itself, or the one that posted a reservation.
-    fn posting_of(&self, transfer: Transfer) -> Result<Transfer, DocumentError> {
+    fn find_posting_transfer(&self, transfer: Transfer) -> Result<Transfer, DocumentError> {
         let posting = if transfer.flags.contains(TransferFlags::PENDING) {
             let search = TransferSearch {
                 debit_account_id: Some(transfer.debit_account_id),
@@ -92,7 +93,7 @@ impl DocumentSource<'_> {
                 limit: 1,
                 ..TransferSearch::default()
             };
-            self.connection.find_transfers(search, since(&transfer), None)?.0.transfers.pop()
+            self.connection.find_transfers(search, period_since(&transfer), None)?.0.transfers.pop()
         } else {
             Some(transfer).filter(|transfer| !transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
         };
@@ -110,10 +111,12 @@ impl DocumentSource<'_> {
         }
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         let account_id = if is_customer_account(from) { from } else { to };
-        let (period, direction) = (since(transfer), Direction::OldestFirst);
+        let (period, direction) = (period_since(transfer), Direction::OldestFirst);
         let query = StatementQuery { account_id, period, direction, after: None, limit: POSTINGS_MAX };
         let lines = self.connection.statement(query, None)?.map(|(page, _)| page.lines).unwrap_or_default();
-        let payment = payments(account_id, &lines).into_iter().find(|line| line.transfer.id == transfer.id);
+        let payment = merge_loan_event_lines(account_id, &lines)
+            .into_iter()
+            .find(|line| line.transfer.id == transfer.id);
         payment.map(|line| line.transfer.amount.get()).ok_or_else(|| {
             DocumentError::NotFound(message!(
                 "error-payment-does-not-exist",
@@ -144,7 +147,7 @@ impl DocumentSource<'_> {
     }
 
     /// Returns the transfer that reversed a payment or loan event, if any.
-    fn reversal_of(&self, transfer: &Transfer) -> Result<Option<Transfer>, DocumentError> {
+    fn find_reversal(&self, transfer: &Transfer) -> Result<Option<Transfer>, DocumentError> {
         let mut ids: Vec<TransferId> =
             (0..REVERSAL_ATTEMPTS_MAX).map(|rejected| further_reversal_id(transfer.id, rejected)).collect();
         // The reversal of a loan event that was given no id has the complement of the event's.
@@ -158,7 +161,7 @@ impl DocumentSource<'_> {
         let mut day = i32::try_from(transfer.timestamp.get() / NANOSECONDS_PER_DAY).ok();
         if self.connection.day_end_status()?.business_date.is_some() {
             let booked_on = |account_id| -> Result<Option<i32>, ConnectionError> {
-                let (period, direction) = (since(transfer), Direction::OldestFirst);
+                let (period, direction) = (period_since(transfer), Direction::OldestFirst);
                 let query = StatementQuery { account_id, period, direction, after: None, limit: 1 };
                 let page = self.connection.statement(query, None)?;
                 Ok(page.and_then(|(page, _)| page.lines.first().map(|line| line.booked_on.get())))
@@ -173,12 +176,12 @@ impl DocumentSource<'_> {
     }
 
     /// Formats an account with its holder's name. The bank's own cash is shown as the bank.
-    fn party(&self, account: AccountId) -> String {
+    fn format_party(&self, account: AccountId) -> String {
         if !is_customer_account(account) {
             return DocumentLabels::of(self.language).banks_loans.to_owned();
         }
         let holder = customer::customer_number(account.get());
-        let name = self.customers.and_then(|file| file.names(&[holder]).ok()?.remove(&holder));
+        let name = self.customers.and_then(|file| file.lookup_names(&[holder]).ok()?.remove(&holder));
         match name {
             Some(name) => format!("{name}, {}", account_name(account)),
             None => self.unnamed_holder_label(account, &self.internal_accounts(&[holder])),

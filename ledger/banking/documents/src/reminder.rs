@@ -32,8 +32,8 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the loan does not exist or is written off, nothing is past due, or a ledger query fails.
-    pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
-        match self.loan(number) {
+    pub fn build_reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
+        match self.loan_not_written_off(number) {
             Err(missing @ DocumentError::NotFound(_)) => {
                 self.takings_reminder(&takings::find_takings_loan(self.connection, number)?.ok_or(missing)?)
             }
@@ -109,7 +109,7 @@ impl DocumentSource<'_> {
             )));
         }
         let texts = DocumentLabels::of(self.language);
-        let mut document = self.document_for(loan.account, texts.reminder);
+        let mut document = self.new_addressed_document(loan.account, texts.reminder);
         let date = loan.as_of.map_or_else(String::new, |day| day.to_string());
         document.file_name = format!("reminder-{}-{date}", loan.name);
         let (amount, days) =
@@ -130,7 +130,7 @@ impl DocumentSource<'_> {
         if let Some(custom) = self.settings.custom_text("reminder", self.language, &placeholders) {
             document.text.push(custom);
         } else {
-            document.text.push(self.greeting(&name));
+            document.text.push(self.format_greeting(&name));
             document.text.push(if loan.is_collected {
                 fill!(texts.reminder_text, amount, loan = loan.name, days, account)
             } else {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The name of the settings file.
-const FILE: &str = "paper.toml";
+const SETTINGS_FILE_NAME: &str = "paper.toml";
 /// The environment variable that overrides the path of the settings file.
 const FILE_VARIABLE: &str = "FEN_PAPER_CONFIG";
 
@@ -70,7 +70,7 @@ impl DocumentSettings {
     /// See [`DocumentSettings::read`].
     pub fn read_from_dir(files: &Path) -> Result<Self, DocumentError> {
         let override_path = std::env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty());
-        Self::read(&override_path.map_or_else(|| files.join(FILE), PathBuf::from))
+        Self::read(&override_path.map_or_else(|| files.join(SETTINGS_FILE_NAME), PathBuf::from))
     }
 
     /// Returns the default document language.

@@ -28,13 +28,13 @@ pub struct DocumentSource<'a> {
 impl DocumentSource<'_> {
     /// Returns the stored details of an account's holder. If they are unavailable, the document shows the
     /// customer number.
-    fn details(&self, account: AccountId) -> Option<CustomerDetails> {
-        self.customers?.details(customer::customer_number(account.get())).ok().flatten()
+    fn holder_details(&self, account: AccountId) -> Option<CustomerDetails> {
+        self.customers?.lookup_details(customer::customer_number(account.get())).ok().flatten()
     }
 
     /// Creates a document addressed to an account's holder, with their name, address and number.
-    pub(crate) fn document_for(&self, account: AccountId, title: &str) -> CustomerDocument {
-        let details = self.details(account).unwrap_or_default();
+    pub(crate) fn new_addressed_document(&self, account: AccountId, title: &str) -> CustomerDocument {
+        let details = self.holder_details(account).unwrap_or_default();
         let lines = [DetailField::Name, DetailField::Address].into_iter().flat_map(|field| {
             details.get(field).split([';', '\n']).map(|line| line.trim().to_owned()).collect::<Vec<_>>()
         });

@@ -2,7 +2,7 @@
 
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
-use crate::postings::payments;
+use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, account_name};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::text_key;
@@ -33,7 +33,7 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the account does not exist or the ledger does not respond.
-    pub fn statement(
+    pub fn build_statement(
         &self,
         account: AccountId,
         days: StatementDays,
@@ -41,15 +41,16 @@ impl DocumentSource<'_> {
         let labels = DocumentLabels::of(self.language);
         let statement = self.fetch_lines(account, days)?;
         let ledger = statement.account.ledger.get();
-        let mut document = self.document_for(account, labels.statement);
+        let mut document = self.new_addressed_document(account, labels.statement);
         document.file_name = file_name(account, days);
         document.add_fact(labels.account, account_name(account));
         document.add_fact(labels.customer_number, customer::customer_number(account.get()).to_string());
         document.add_fact(labels.currency, currency(ledger));
         document.add_fact(labels.period, self.format_period(days));
-        let net =
-            |balances: Option<Balances>| balances.map_or_else(String::new, |balances| net(ledger, &balances));
-        let lines = payments(account, &statement.lines);
+        let net = |balances: Option<Balances>| {
+            balances.map_or_else(String::new, |balances| format_net_balance(ledger, &balances))
+        };
+        let lines = merge_loan_event_lines(account, &statement.lines);
         let posted_lines: Vec<&StatementLine> =
             lines.iter().filter(|line| moves_money(&line.transfer)).collect();
         let sum = |is_credit: bool| {
@@ -80,9 +81,12 @@ impl DocumentSource<'_> {
             vec![String::new(), name.to_owned(), String::new(), String::new(), balance]
         };
         table.push_bold(row(labels.opening, net(statement.opening)));
-        let descriptions = self.descriptions(account, &posted_lines, &mut document.named_customers);
+        let descriptions = self.describe_lines(account, &posted_lines, &mut document.named_customers);
         table.rows.extend(
-            posted_lines.iter().zip(descriptions).map(|(line, text)| entry(account, ledger, line, text)),
+            posted_lines
+                .iter()
+                .zip(descriptions)
+                .map(|(line, text)| format_statement_row(account, ledger, line, text)),
         );
         table.push_bold(row(labels.closing, net(statement.closing)));
         document.table = Some(table);
@@ -148,7 +152,7 @@ impl DocumentSource<'_> {
 
     /// Returns the description of each line: its type, counterparty and purpose. Adds the counterparties whose
     /// names it uses to `named`.
-    fn descriptions(
+    fn describe_lines(
         &self,
         account: AccountId,
         lines: &[&StatementLine],
@@ -160,20 +164,21 @@ impl DocumentSource<'_> {
         let text_keys: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
         // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes =
-            self.customers.and_then(|file| file.purposes(&text_keys).ok()).unwrap_or_default();
+            self.customers.and_then(|file| file.lookup_payment_purposes(&text_keys).ok()).unwrap_or_default();
         let counterparties: BTreeSet<u64> = lines
             .iter()
             .map(|line| customer::customer_number(counterparty_of(account, &line.transfer).get()))
             .collect();
         let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
         let names: HashMap<u64, String> =
-            self.customers.and_then(|file| file.names(&counterparties).ok()).unwrap_or_default();
+            self.customers.and_then(|file| file.lookup_names(&counterparties).ok()).unwrap_or_default();
         named.extend(names.keys());
         counterparties.retain(|number| !names.contains_key(number));
         let internal_accounts = self.internal_accounts(&counterparties);
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
-            let info = remittance_texts.as_mut().and_then(|remittance_texts| remittance_texts.for_line(line));
+            let info =
+                remittance_texts.as_mut().and_then(|remittance_texts| remittance_texts.texts_for_line(line));
             let details = info.as_ref().map(|info| info.texts.details.clone()).unwrap_or_default();
             let mandate =
                 (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));
@@ -257,18 +262,18 @@ fn moves_money(transfer: &Transfer) -> bool {
 }
 
 /// Formats credits minus debits, which is the amount that the bank owes the customer.
-fn net(ledger: u32, balances: &Balances) -> String {
+fn format_net_balance(ledger: u32, balances: &Balances) -> String {
     let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
     let minor = i128::try_from(debits.abs_diff(credits)).unwrap_or(i128::MAX);
     money(ledger, if credits < debits { -minor } else { minor })
 }
 
-fn entry(account: AccountId, ledger: u32, line: &StatementLine, text: String) -> Vec<String> {
+fn format_statement_row(account: AccountId, ledger: u32, line: &StatementLine, text: String) -> Vec<String> {
     let sum = unsigned_money(ledger, line.transfer.amount.get());
     let is_debit = line.transfer.debit_account_id == account;
     let (paid_out, paid_in) = if is_debit { (sum, String::new()) } else { (String::new(), sum) };
     let day = Day::from_number(line.booked_on.get()).map_or_else(String::new, |day| day.to_string());
-    vec![day, text, paid_out, paid_in, net(ledger, &line.balances)]
+    vec![day, text, paid_out, paid_in, format_net_balance(ledger, &line.balances)]
 }
 
 /// Returns a name such as `statement-1001-2026-03-01-2026-03-31`, or `statement-1001-2026-03` for a full

@@ -3,7 +3,7 @@
 use crate::error::ImportError;
 use crate::target::ImportTarget;
 use fen_book::{AccountId, EVENTS_MAX};
-use fen_tabular::{is_total_label, padded, plain_number, strip_leading_zeros};
+use fen_tabular::{is_total_label, pad_with_zeros, parse_formatted_integer, strip_leading_zeros};
 use std::collections::{HashMap, HashSet};
 
 /// The maximum number of ids under which one account is looked up.
@@ -69,7 +69,7 @@ impl ImportedAccounts {
     /// account without them.
     pub(crate) fn ambiguous_name_warning(&self) -> Option<String> {
         let (name, digits) = self.list.iter().find_map(|account| {
-            let (digits, _) = plain_number(&account.name)?;
+            let (digits, _) = parse_formatted_integer(&account.name)?;
             Some((&account.name, digits))
         })?;
         Some(format!(
@@ -108,7 +108,7 @@ impl ImportedAccounts {
         id: &dyn Fn(&str) -> u128,
     ) -> Result<(), ImportError> {
         let is_number = |account: &NamedAccount| {
-            padded(&account.name, ACCOUNT_NUMBER_DIGITS_MAX).is_some()
+            pad_with_zeros(&account.name, ACCOUNT_NUMBER_DIGITS_MAX).is_some()
                 && strip_leading_zeros(&account.name).is_none()
         };
         let mut unresolved: Vec<&mut NamedAccount> =
@@ -120,7 +120,7 @@ impl ImportedAccounts {
         let mut lengths = HashSet::new();
         for account in unresolved.iter().take(PROBED_ACCOUNTS_MAX) {
             let names = (account.name.len() + 1..=ACCOUNT_NUMBER_DIGITS_MAX)
-                .map(|digits| (digits, padded(&account.name, digits)));
+                .map(|digits| (digits, pad_with_zeros(&account.name, digits)));
             let candidates: Vec<(usize, u128)> =
                 names.filter_map(|(digits, name)| Some((digits, id(&name?)))).collect();
             let ids: Vec<u128> = candidates.iter().map(|(_, id)| *id).collect();
@@ -135,12 +135,12 @@ impl ImportedAccounts {
         for digits in lengths {
             let ids: Vec<u128> = unresolved
                 .iter()
-                .filter_map(|account| padded(&account.name, digits))
+                .filter_map(|account| pad_with_zeros(&account.name, digits))
                 .map(|name| id(&name))
                 .collect();
             let found = self::existing_accounts(books, &ids)?;
             for account in &mut unresolved {
-                let id = padded(&account.name, digits).map(|name| id(&name));
+                let id = pad_with_zeros(&account.name, digits).map(|name| id(&name));
                 if let Some(id) = id.filter(|id| found.get(id) == Some(&account.ledger)) {
                     account.id = id;
                 }

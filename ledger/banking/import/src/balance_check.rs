@@ -49,7 +49,7 @@ pub struct CheckCounts {
 }
 
 impl CheckCounts {
-    fn count(&mut self, checked: &CheckedRow) {
+    fn count_row(&mut self, checked: &CheckedRow) {
         self.rows += 1;
         match checked.agreement {
             Some(BalanceMatch::Agrees) => self.agree += 1,
@@ -82,7 +82,7 @@ impl BalanceChecker {
     }
 
     /// Returns the sum of an account's rows so far.
-    pub(crate) fn sum(&self, account: u32) -> i128 {
+    pub(crate) fn running_sum(&self, account: u32) -> i128 {
         self.running.get(account as usize).map_or(0, |running| running.sum)
     }
 
@@ -145,7 +145,7 @@ impl BalanceChecker {
         running.sum += row.amount;
         let checked =
             CheckedRow { sum: running.sum, row, expected, agreement: comparison, has_previous_balance };
-        self.counts.count(&checked);
+        self.counts.count_row(&checked);
         checked
     }
 }
@@ -168,7 +168,7 @@ fn group_by_account(rows: Vec<ResolvedRow>) -> Vec<Vec<ResolvedRow>> {
 mod tests {
     use super::*;
 
-    fn row(number: u64, account: u32, amount: i128, balance: Option<i128>) -> ResolvedRow {
+    fn sample_row(number: u64, account: u32, amount: i128, balance: Option<i128>) -> ResolvedRow {
         ResolvedRow {
             number,
             line: number + 1,
@@ -184,7 +184,7 @@ mod tests {
         }
     }
 
-    fn numbers(checked: &[CheckedRow]) -> Vec<u64> {
+    fn row_numbers(checked: &[CheckedRow]) -> Vec<u64> {
         checked.iter().map(|checked| checked.row.number).collect()
     }
 
@@ -192,14 +192,14 @@ mod tests {
     fn rows_are_grouped_by_account_in_running_balance_order() {
         let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 10, OpeningRule::Zero);
         let day = vec![
-            row(1, 7, -5, Some(95)),
-            row(2, 3, 40, Some(40)),
-            row(3, 7, 100, Some(100)),
-            row(4, 3, 1, Some(51)),
-            row(5, 3, 1, Some(99)),
+            sample_row(1, 7, -5, Some(95)),
+            sample_row(2, 3, 40, Some(40)),
+            sample_row(3, 7, 100, Some(100)),
+            sample_row(4, 3, 1, Some(51)),
+            sample_row(5, 3, 1, Some(99)),
         ];
         let checked = checker.check_day(day);
-        assert_eq!(numbers(&checked), [3, 1, 2, 4, 5]);
+        assert_eq!(row_numbers(&checked), [3, 1, 2, 4, 5]);
         let comparison: Vec<_> = checked.iter().filter_map(|checked| checked.agreement).collect();
         assert_eq!(
             comparison,
@@ -212,13 +212,13 @@ mod tests {
             ]
         );
         assert_eq!((checked[4].expected, checked[4].sum), (52, 42));
-        assert_eq!(checker.sum(3), 42);
+        assert_eq!(checker.running_sum(3), 42);
     }
 
     #[test]
     fn row_without_balance_is_not_checked() {
         let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 0, OpeningRule::Zero);
-        let checked = checker.check_day(vec![row(1, 0, 5, None), row(2, 0, 5, Some(10))]);
+        let checked = checker.check_day(vec![sample_row(1, 0, 5, None), sample_row(2, 0, 5, Some(10))]);
         assert_eq!(checked[0].agreement, None);
         assert_eq!(checked[1].agreement, Some(BalanceMatch::Agrees));
         assert_eq!(checker.counts().unprinted, 1);
@@ -227,7 +227,7 @@ mod tests {
     #[test]
     fn opening_balance_comes_from_the_first_row() {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::FromTheFirstRow);
-        let checked = checker.check_day(vec![row(1, 0, 5, Some(105)), row(2, 0, 5, Some(-1))]);
+        let checked = checker.check_day(vec![sample_row(1, 0, 5, Some(105)), sample_row(2, 0, 5, Some(-1))]);
         assert_eq!(checked[0].agreement, Some(BalanceMatch::Agrees));
         assert_eq!(checked[1].agreement, Some(BalanceMatch::Breaks));
         assert_eq!(checker.counts().below_zero, 1);

@@ -12,7 +12,7 @@ use fen_tabular::AmountFormat;
 /// point.
 pub(crate) fn plain_amount_format(mapping: &Mapping) -> AmountFormat {
     let decimals = mapping.amount.as_ref().map_or(0, |amount| amount.decimals);
-    AmountFormat { decimal: Some('.'), ..AmountFormat::of(decimals) }
+    AmountFormat { decimal: Some('.'), ..AmountFormat::with_decimals(decimals) }
 }
 
 /// The rules for comparing printed balances.
@@ -28,22 +28,27 @@ impl BalanceRule {
             return Ok(Self { rounding: 0, opening: OpeningRule::Zero });
         };
         let rounding = rule.rounding.as_ref().map_or(Ok(0), |text| plain_amount_format(mapping).read(text));
-        let rounding = rounding
-            .map_err(|error| ImportError::usage(format!("balance.rounding: {error}")).help(error.help()))?;
+        let rounding = rounding.map_err(|error| {
+            ImportError::usage(format!("balance.rounding: {error}")).with_help(error.help())
+        })?;
         Ok(Self { rounding, opening: rule.opening })
     }
 
-    pub(crate) fn checker(self, mapping: &Mapping) -> BalanceChecker {
+    pub(crate) fn build_checker(self, mapping: &Mapping) -> BalanceChecker {
         BalanceChecker::new(mapping.order, self.rounding, self.opening)
     }
 
     /// Makes one pass over the rows without posting, to detect from the printed balances whether they are
     /// being misread.
-    pub(crate) fn check(self, mapping: &Mapping, checked: &FirstPassResult) -> Result<(), ImportError> {
+    pub(crate) fn check_for_misread_rows(
+        self,
+        mapping: &Mapping,
+        checked: &FirstPassResult,
+    ) -> Result<(), ImportError> {
         if mapping.balance.is_none() {
             return Ok(());
         }
-        let mut checker = self.checker(mapping);
+        let mut checker = self.build_checker(mapping);
         let mut evidence = MisreadDetector::default();
         let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
         loop {
@@ -59,7 +64,7 @@ impl BalanceRule {
         match evidence.rejection_reason() {
             None => Ok(()),
             Some((message, help)) => {
-                Err(ImportError::rejected(format!("{message}; nothing was imported")).help(help))
+                Err(ImportError::rejected(format!("{message}; nothing was imported")).with_help(help))
             }
         }
     }

@@ -7,10 +7,10 @@ use crate::key::KEY_SEPARATOR;
 use crate::mapping::Mapping;
 use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
 use crate::report::SkippedLine;
-use crate::row::{FileConventions, ImportRow, MinusInference, Side};
+use crate::row::{DirectionIndicator, FileConventions, ImportRow, MinusInference};
 use crate::row_order::OrderDetector;
 use crate::source::{BadRow, ParsedRow, SourceFile, specified_decimal};
-use crate::spool::Spool;
+use crate::spool::RowSpool;
 use crate::summary_rows::SummaryDetector;
 use data_encoding::HEXLOWER;
 use fen_tabular::{SeparatorDetector, Separators};
@@ -85,7 +85,7 @@ impl SpreadsheetRoundingDetector {
 /// The result of the first pass.
 pub(crate) struct FirstPassResult {
     /// The rows, ready to be iterated by day.
-    pub(crate) spool: Spool,
+    pub(crate) spool: RowSpool,
     /// How the rows are to be interpreted.
     pub(crate) convention: FileConventions,
     /// The accounts that the rows refer to.
@@ -104,7 +104,7 @@ pub(crate) struct FirstPassResult {
 
 /// Reads and validates all files. `spool_directory` is the directory in which rows may be spooled for
 /// sorting.
-pub(crate) fn check(
+pub(crate) fn check_files(
     files: &[PathBuf],
     mapping: &Mapping,
     mapping_text: &str,
@@ -147,13 +147,13 @@ fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Sepa
         ImportError::rejected(format!(
             "some amounts have a decimal point ('{point}') and others a decimal comma ('{comma}')"
         ))
-        .help("set amount.decimal in the mapping, or correct the file")
+        .with_help("set amount.decimal in the mapping, or correct the file")
     })
 }
 
 /// The state accumulated while the files are read.
 struct FirstPass {
-    spool: Spool,
+    spool: RowSpool,
     accounts: ImportedAccounts,
     trend: OrderDetector,
     debits: MinusInference,
@@ -172,7 +172,7 @@ impl FirstPass {
     fn new(mapping: &Mapping, spool_directory: Option<&Path>) -> Self {
         let minus = mapping.amount.as_ref().and_then(|amount| amount.minus);
         Self {
-            spool: Spool::new(spool_directory),
+            spool: RowSpool::new(spool_directory),
             accounts: ImportedAccounts::default(),
             trend: OrderDetector::default(),
             debits: MinusInference::new(minus),
@@ -243,14 +243,14 @@ impl FirstPass {
             let message = plural(bad_count, "row is invalid", "rows are invalid");
             let message = format!("{}: {} {message}, nothing was imported", path.display(), count(bad_count));
             return Err(ImportError::rejected(format!("{message}\n{}", self.bad.join("\n")))
-                .help("correct the file, or the mapping's rules for these columns"));
+                .with_help("correct the file, or the mapping's rules for these columns"));
         }
         Ok(())
     }
 
     /// Adds a row that moves money.
     fn add_row(&mut self, entry: ImportRow) -> Result<(), ImportError> {
-        if entry.side == Side::Debit {
+        if entry.side == DirectionIndicator::Debit {
             self.debits.record_debit_sign(entry.line, entry.amount);
         }
         self.fees.record_debit_sign(entry.line, entry.fee);
@@ -279,8 +279,8 @@ impl FirstPass {
 
     fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<FirstPassResult, ImportError> {
         let minus = |directions: &MinusInference, prefix: &str| {
-            directions.minus().map_err(|ambiguity| {
-                ImportError::rejected(format!("{prefix}{ambiguity}; nothing was imported")).help(
+            directions.minus_meaning().map_err(|ambiguity| {
+                ImportError::rejected(format!("{prefix}{ambiguity}; nothing was imported")).with_help(
                     "set amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
                 )
             })

@@ -498,7 +498,7 @@ pub(super) fn all_column_names() -> Vec<String> {
 }
 
 /// Returns the columns that may have this role, most likely first.
-pub(super) fn columns(role: ColumnRole, header: &[String]) -> Vec<usize> {
+pub(super) fn candidate_columns(role: ColumnRole, header: &[String]) -> Vec<usize> {
     let names =
         COLUMN_NAMES.iter().filter(|(entry_role, _)| *entry_role == role).flat_map(|(_, names)| names.iter());
     let mut found = Vec::new();
@@ -515,7 +515,7 @@ pub(super) fn columns(role: ColumnRole, header: &[String]) -> Vec<usize> {
 
 /// Returns the column that holds each row's currency.
 pub(super) fn currency_column(header: &[String]) -> Option<usize> {
-    columns(ColumnRole::Currency, header).into_iter().next()
+    candidate_columns(ColumnRole::Currency, header).into_iter().next()
 }
 
 /// Strips units and full stops from names such as `Betrag (EUR)`, `Gutschrift in CHF`, `Débit euros` and
@@ -583,16 +583,16 @@ mod tests {
     #[test]
     fn columns_are_recognised_by_name() {
         let header = ["Buchungstag", "Betrag (EUR)", "SALDO", "交易金额", "Art"].map(str::to_owned);
-        assert_eq!(columns(ColumnRole::Date, &header), [0]);
-        assert_eq!(columns(ColumnRole::Amount, &header), [1, 3]);
-        assert_eq!(columns(ColumnRole::Balance, &header), [2]);
-        assert_eq!(columns(ColumnRole::Fee, &header), [] as [usize; 0]);
+        assert_eq!(candidate_columns(ColumnRole::Date, &header), [0]);
+        assert_eq!(candidate_columns(ColumnRole::Amount, &header), [1, 3]);
+        assert_eq!(candidate_columns(ColumnRole::Balance, &header), [2]);
+        assert_eq!(candidate_columns(ColumnRole::Fee, &header), [] as [usize; 0]);
         assert_eq!((is_credit("CREDIT"), is_credit("借"), is_credit("x")), (Some(true), Some(false), None));
         let banks =
             ["Gutschrift in CHF", "Belastung in CHF", "Withdrawal Amt.", "Débit euros", "记账金额(收入)"];
         let banks = banks.map(str::to_owned);
-        assert_eq!(columns(ColumnRole::Credit, &banks), [0, 4]);
-        let mut debits = columns(ColumnRole::Debit, &banks);
+        assert_eq!(candidate_columns(ColumnRole::Credit, &banks), [0, 4]);
+        let mut debits = candidate_columns(ColumnRole::Debit, &banks);
         debits.sort_unstable();
         assert_eq!(debits, [1, 2, 3]);
         assert!(is_not_executed("REVERTED") && !is_not_executed("COMPLETED"));

@@ -1,7 +1,7 @@
 //! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
-use crate::mapping::{ColumnRef, Condition, Mapping};
-use fen_tabular::{Table, TableRow, canonical_name};
+use crate::mapping::{ColumnRef, Mapping, RowCondition};
+use fen_tabular::{TableReader, TableRow, canonical_name};
 use std::borrow::Cow;
 use std::io::Read;
 
@@ -66,7 +66,7 @@ impl RuleMatcher {
                 .iter()
                 .flatten()
                 .filter(move |(condition_index, _)| *condition_index == index);
-            CellValue::of(row.cell(*column), lists.map(|(_, values)| values))
+            CellValue::for_matching(row.cell(*column), lists.map(|(_, values)| values))
         };
         let cells: Vec<CellValue<'_>> = self.columns.iter().enumerate().map(value).collect();
         self.conditions
@@ -105,7 +105,10 @@ pub(super) enum CellValue<'r> {
 
 impl<'r> CellValue<'r> {
     /// Prepares a cell for matching against all of these lists.
-    pub(super) fn of<'v>(cell: &'r str, mut lists: impl Iterator<Item = &'v AcceptedValues>) -> Self {
+    pub(super) fn for_matching<'v>(
+        cell: &'r str,
+        mut lists: impl Iterator<Item = &'v AcceptedValues>,
+    ) -> Self {
         let is_exact = lists.any(|list| list.exact.iter().any(|candidate| candidate == cell));
         if is_exact { Self::Exact(cell) } else { Self::Canonical(canonical_name(cell)) }
     }
@@ -113,14 +116,17 @@ impl<'r> CellValue<'r> {
 
 impl ColumnIndexes {
     /// Resolves all columns, or returns an error that names the mapping key whose column is missing.
-    pub(super) fn find<R: Read>(mapping: &Mapping, table: &Table<R>) -> Result<Self, String> {
+    pub(super) fn resolve_columns<R: Read>(
+        mapping: &Mapping,
+        table: &TableReader<R>,
+    ) -> Result<Self, String> {
         let resolve = |key: &str, column: &ColumnRef| {
             column_index(table, column).map_err(|message| format!("{key}: {message}"))
         };
         let resolve_optional = |key: &str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
         };
-        let rules = |key: &str, rule_conditions: Vec<&Condition>| -> Result<RuleMatcher, String> {
+        let rules = |key: &str, rule_conditions: Vec<&RowCondition>| -> Result<RuleMatcher, String> {
             let mut found = Vec::new();
             for when in rule_conditions {
                 let columns = when.iter().map(|(name, values)| {
@@ -172,14 +178,14 @@ impl ColumnIndexes {
 }
 
 /// Returns the index of a column.
-fn column_index<R: Read>(table: &Table<R>, column: &ColumnRef) -> Result<usize, String> {
+fn column_index<R: Read>(table: &TableReader<R>, column: &ColumnRef) -> Result<usize, String> {
     let width = table.header().len();
     match column {
         ColumnRef::Number(0) => Err("column numbers start at 1".into()),
         ColumnRef::Number(number) if width == 0 || *number <= width => Ok(number - 1),
         ColumnRef::Number(number) => Err(format!("there is no column {number}")),
         ColumnRef::Name(_) if width == 0 => Err(format!("{column} is a name, but the file has no header")),
-        ColumnRef::Name(name) => match table.column(name) {
+        ColumnRef::Name(name) => match table.find_column(name) {
             Ok(Some(index)) => Ok(index),
             Ok(None) => Err(format!("there is no column {column}")),
             Err(error) => Err(error.to_string()),

@@ -43,13 +43,13 @@ fn parse(text: &str, format: &str) -> Option<Date> {
     if let Ok(date) = Date::strptime(format, text) {
         return Some(date);
     }
-    let (text, format) = (normalise(text, format), normalise(format, format));
+    let (text, format) = (normalize_date_text(text, format), normalize_date_text(format, format));
     let date = text.split([' ', 'T']).next().filter(|_| !format.contains([' ', 'T'])).unwrap_or(&text);
     Date::strptime(&format, date).ok()
 }
 
 /// Converts full-width digits to ASCII and, if the year comes first, normalises the separators.
-fn normalise(text: &str, format: &str) -> String {
+fn normalize_date_text(text: &str, format: &str) -> String {
     let narrow = text.chars().map(|character| match character {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
         _ => character,

@@ -2,7 +2,7 @@
 
 use crate::error::ImportError;
 use crate::row::{FileConventions, ImportRow, ResolvedRow};
-use crate::spool::{Spool, SpooledRows};
+use crate::spool::{RowSpool, SpooledRows};
 use std::collections::{HashMap, HashSet};
 
 /// An iterator over the days of an import.
@@ -15,8 +15,8 @@ pub(crate) struct RowsByDay<'s> {
 
 impl<'s> RowsByDay<'s> {
     /// Starts at the oldest day.
-    pub(crate) fn new(spool: &'s Spool, convention: FileConventions) -> Result<Self, ImportError> {
-        let mut rows = spool.rows()?;
+    pub(crate) fn new(spool: &'s RowSpool, convention: FileConventions) -> Result<Self, ImportError> {
+        let mut rows = spool.sorted_rows()?;
         let next = rows.next()?;
         Ok(Self { rows, next, convention, overlapping: 0 })
     }
@@ -36,7 +36,7 @@ impl<'s> RowsByDay<'s> {
         if self.convention.is_newest_first {
             day.reverse();
         }
-        Ok(day.into_iter().flat_map(|entry| entry.rows(&self.convention)).collect())
+        Ok(day.into_iter().flat_map(|entry| entry.into_resolved_rows(&self.convention)).collect())
     }
 
     /// Returns the number of rows dropped so far because another export in the import also contains them.
@@ -75,7 +75,7 @@ fn without_overlap(day: Vec<ImportRow>) -> Vec<ImportRow> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::row::Side;
+    use crate::row::DirectionIndicator;
 
     #[test]
     fn overlapping_exports_count_once() {
@@ -86,7 +86,7 @@ mod tests {
             day: 1,
             account: 0,
             amount: -250,
-            side: Side::Signed,
+            side: DirectionIndicator::Signed,
             fee: 0,
             balance: None,
             contra: 0,

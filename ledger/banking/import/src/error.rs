@@ -43,7 +43,7 @@ impl ImportError {
     }
 
     /// Adds a remedy.
-    pub(crate) fn help(self, help: impl Into<String>) -> Self {
+    pub(crate) fn with_help(self, help: impl Into<String>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 }

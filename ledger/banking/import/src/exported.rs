@@ -48,7 +48,7 @@ pub fn detect_export_kind(path: &Path) -> Result<Option<ExportKind>, ImportError
         return Ok(Some(ExportKind::Loans));
     }
     let rows = ExportedRows::open(path)?;
-    let has_all = |names: &[&str]| names.iter().all(|name| rows.has(name));
+    let has_all = |names: &[&str]| names.iter().all(|name| rows.has_column(name));
     Ok(match () {
         () if has_all(&TRANSFER_COLUMNS) => Some(ExportKind::Transfers),
         () if has_all(&ACCOUNT_COLUMNS) => Some(ExportKind::Accounts),
@@ -74,7 +74,7 @@ pub struct ImportSummary {
 }
 
 impl ImportSummary {
-    fn reject(&mut self, line: u64, reason: &str) {
+    fn record_rejection(&mut self, line: u64, reason: &str) {
         self.rejected += 1;
         if self.rejections.len() < LISTED_REJECTIONS_MAX {
             self.rejections.push(format!("line {line}: {reason}"));
@@ -109,7 +109,7 @@ pub fn replay_into_directory(
     let directory = data.unwrap_or(scratch.path());
     let open_failure = |error: &dyn std::fmt::Display| {
         ImportError::unreachable(format!("{}: {error}", directory.display()))
-            .help("check the directory, and whether another process uses it")
+            .with_help("check the directory, and whether another process uses it")
     };
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).map_err(|error| open_failure(&error))?);
     let clock = Arc::new(ReplayClock::default());
@@ -124,7 +124,7 @@ pub fn replay_into_cluster(
     books: &ImportTarget,
 ) -> Result<ImportSummary, ImportError> {
     if files.iter().any(|(kind, _)| *kind == ExportKind::Loans) {
-        return Err(ImportError::usage("loans can only be imported into a directory").help(
+        return Err(ImportError::usage("loans can only be imported into a directory").with_help(
             "import into --data DIR and then move the ledger into the cluster, or omit the loans file",
         ));
     }

@@ -6,7 +6,7 @@
 mod draft;
 
 use crate::balance_rule::{BalanceRule, plain_amount_format};
-use crate::check::{FirstPassResult, check};
+use crate::check::{FirstPassResult, check_files};
 use crate::date::date_text;
 use crate::days::RowsByDay;
 use crate::error::ImportError;
@@ -30,12 +30,12 @@ pub struct MappingPreview {
 }
 
 /// Reads a file with the mapping `text`, without importing it.
-pub fn preview(file: &Path, text: &str, progress: &ImportProgress) -> MappingPreview {
+pub fn preview_mapping(file: &Path, text: &str, progress: &ImportProgress) -> MappingPreview {
     let read = || -> Result<_, ImportError> {
         let mapping = Mapping::read(Path::new("the proposed mapping"), text)?;
-        let checked = check(&[file.to_owned()], &mapping, text, None, progress)?;
+        let checked = check_files(&[file.to_owned()], &mapping, text, None, progress)?;
         let rows = first_rows(&mapping, &checked)?;
-        let error = BalanceRule::from_mapping(&mapping)?.check(&mapping, &checked).err();
+        let error = BalanceRule::from_mapping(&mapping)?.check_for_misread_rows(&mapping, &checked).err();
         Ok(MappingPreview { rows, warnings: checked.warnings, error })
     };
     read().unwrap_or_else(|error| MappingPreview { error: Some(error), ..MappingPreview::default() })

@@ -7,13 +7,16 @@
 //! reading UTF-8 as ISO 8859-1.
 //!
 //! Data that a spreadsheet drops cannot be normalised, because it may distinguish two rows: leading zeros
-//! ([`Padding`]), trailing decimal zeros and seconds. A key keeps it as in the file, and a key that is not in
+//! ([`ZeroPadding`]), trailing decimal zeros and seconds. A key keeps it as in the file, and a key that is not in
 //! the ledger is looked up both with and without it.
 
 mod spelling;
 
 use crate::date::canonical_date;
-use fen_tabular::{AmountFormat, TableRow, padded, plain_number, strip_leading_zeros, tidy};
+use fen_tabular::{
+    AmountFormat, TableRow, normalize_preserving_case, pad_with_zeros, parse_formatted_integer,
+    strip_leading_zeros,
+};
 use jiff::ToSpan as _;
 use jiff::civil::Date;
 use spelling::{normalize_cell, normalize_time, toggle_trailing_zeros};
@@ -54,7 +57,7 @@ impl RowKey {
 
     /// Returns the keys that earlier releases may have used for the row.
     pub(crate) fn legacy_keys(&self) -> Vec<String> {
-        let mut legacy = legacy(self.raw_text());
+        let mut legacy = derive_legacy_keys(self.raw_text());
         legacy.retain(|text| **text != *self.text);
         legacy
     }
@@ -149,14 +152,15 @@ fn seconds_variants(text: &str) -> Vec<String> {
 impl RowKey {
     /// Returns whether the key has numbers without leading zeros, which may have been dropped.
     pub(crate) fn has_unpadded_numbers(&self) -> bool {
-        let is_unpadded =
-            |cell: &str| padded(cell, REFERENCE_DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
+        let is_unpadded = |cell: &str| {
+            pad_with_zeros(cell, REFERENCE_DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none()
+        };
         self.text.split(KEY_SEPARATOR).any(is_unpadded)
     }
 
     /// Returns the key's variants with the given zero padding, or none if a number already has that many
     /// digits.
-    pub(crate) fn padded(&self, padding: &Padding) -> Vec<String> {
+    pub(crate) fn padded_variants(&self, padding: &ZeroPadding) -> Vec<String> {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
         let variants =
             std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
@@ -168,26 +172,26 @@ impl RowKey {
     }
 
     /// Returns every possible zero padding of one of the key's numbers and, with `pairs`, of two.
-    pub(crate) fn paddings(&self, pairs: bool) -> Vec<Padding> {
+    pub(crate) fn possible_paddings(&self, pairs: bool) -> Vec<ZeroPadding> {
         let lengths: Vec<(usize, usize)> = self
             .text
             .split(KEY_SEPARATOR)
             .enumerate()
             .filter(|(_, cell)| {
-                padded(cell, REFERENCE_DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none()
+                pad_with_zeros(cell, REFERENCE_DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none()
             })
             .map(|(index, cell)| (index, cell.len()))
             .collect();
         let widths = |(index, length): (usize, usize)| {
             (length + 1..=REFERENCE_DIGITS_MAX).map(move |digits| (index, digits))
         };
-        let mut paddings: Vec<Padding> =
-            lengths.iter().flat_map(|number| widths(*number)).map(|one| Padding(vec![one])).collect();
+        let mut paddings: Vec<ZeroPadding> =
+            lengths.iter().flat_map(|number| widths(*number)).map(|one| ZeroPadding(vec![one])).collect();
         for (index, first) in lengths.iter().enumerate().filter(|_| pairs) {
             for second in &lengths[index + 1..] {
                 paddings.extend(
                     widths(*first)
-                        .flat_map(|one| widths(*second).map(move |other| Padding(vec![one, other]))),
+                        .flat_map(|one| widths(*second).map(move |other| ZeroPadding(vec![one, other]))),
                 );
             }
         }
@@ -195,11 +199,11 @@ impl RowKey {
     }
 }
 
-fn padded_key(text: &str, padding: &Padding) -> Option<String> {
+fn padded_key(text: &str, padding: &ZeroPadding) -> Option<String> {
     let mut cells: Vec<Cow<'_, str>> = text.split(KEY_SEPARATOR).map(Cow::Borrowed).collect();
     for (index, digits) in &padding.0 {
         let cell = cells.get_mut(*index)?;
-        *cell = Cow::Owned(padded(cell, *digits)?);
+        *cell = Cow::Owned(pad_with_zeros(cell, *digits)?);
     }
     Some(cells.join(&KEY_SEPARATOR.to_string()))
 }
@@ -209,10 +213,10 @@ const REFERENCE_DIGITS_MAX: usize = 24;
 
 /// The widths to which some cells of a key are padded with zeros.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Padding(Vec<(usize, usize)>);
+pub(crate) struct ZeroPadding(Vec<(usize, usize)>);
 
 /// Returns the keys that earlier releases derived from a raw text, starting with the text itself.
-pub(crate) fn legacy(raw: &str) -> Vec<String> {
+pub(crate) fn derive_legacy_keys(raw: &str) -> Vec<String> {
     let mut texts = vec![raw.to_owned()];
     if !raw.is_ascii() {
         let cells = raw.split(KEY_SEPARATOR).map(|cell| {
@@ -255,10 +259,13 @@ pub(super) struct KeyFormat {
 
 impl KeyFormat {
     /// Builds the key of a row. `day` is its date in days since 1970-01-01.
-    pub(super) fn key(&self, row: TableRow<'_>, day: u32) -> RowKey {
+    pub(super) fn build_key(&self, row: TableRow<'_>, day: u32) -> RowKey {
         let row_date = Date::constant(1970, 1, 1).checked_add(i64::from(day).days()).unwrap_or(Date::MAX);
-        let cells: Vec<KeyCell<'_>> =
-            self.columns.iter().map(|column| self.cell(*column, row.cell(*column), row_date)).collect();
+        let cells: Vec<KeyCell<'_>> = self
+            .columns
+            .iter()
+            .map(|column| self.normalize_key_cell(*column, row.cell(*column), row_date))
+            .collect();
         let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
         let others = [join_variant(&cells, KeyCell::legacy), join_variant(&cells, KeyCell::with_other_zeros)];
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
@@ -269,25 +276,28 @@ impl KeyFormat {
         }
     }
 
-    fn cell<'r>(&self, column: usize, raw: &'r str, row_date: Date) -> KeyCell<'r> {
+    fn normalize_key_cell<'r>(&self, column: usize, raw: &'r str, row_date: Date) -> KeyCell<'r> {
         if self.amounts.contains(&column) {
             let amount = self.input_format.read(raw);
-            let normalized = amount
-                .map_or_else(|_| tidy(raw), |minor| Cow::Owned(self.output_format.write_grouped(minor)));
+            let normalized = amount.map_or_else(
+                |_| normalize_preserving_case(raw),
+                |minor| Cow::Owned(self.output_format.write_grouped(minor)),
+            );
             return KeyCell { raw, normalized, legacy: None, zeros: None };
         }
         if column == self.date.0 {
-            let (normalized, legacy) = self.day(raw);
+            let (normalized, legacy) = self.normalize_date_cell(raw);
             return KeyCell { raw, normalized, legacy, zeros: None };
         }
         let normalized = normalize_cell(raw, &self.date.1, row_date);
-        let legacy = plain_number(raw).map_or_else(|| tidy(raw), |(digits, _)| digits);
+        let legacy =
+            parse_formatted_integer(raw).map_or_else(|| normalize_preserving_case(raw), |(digits, _)| digits);
         let legacy = (legacy != normalized).then(|| legacy.into_owned());
         KeyCell { raw, zeros: toggle_trailing_zeros(&normalized), normalized, legacy }
     }
 
     /// Returns the row's normalised date and time, and their form in release 0.2.0 if that differs.
-    fn day<'r>(&self, cell: &'r str) -> (Cow<'r, str>, Option<String>) {
+    fn normalize_date_cell<'r>(&self, cell: &'r str) -> (Cow<'r, str>, Option<String>) {
         if let Some(day) = canonical_date(cell, &self.date.1) {
             return (Cow::Owned(day), None);
         }
@@ -295,7 +305,7 @@ impl KeyFormat {
             let (date, time) = cell.split_once([' ', 'T'])?;
             Some(canonical_date(date, &self.date.1)? + " " + &normalize_time(time)?)
         };
-        let legacy = tidy(cell);
+        let legacy = normalize_preserving_case(cell);
         match with_time().filter(|normalized| **normalized != *legacy) {
             Some(normalized) => (Cow::Owned(normalized), Some(legacy.into_owned())),
             None => (legacy, None),
@@ -346,10 +356,11 @@ pub(crate) const KEY_SEPARATOR: char = '\u{1f}';
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_tabular::{Table, TableConfig};
+    use fen_tabular::{TableConfig, TableReader};
 
-    fn keys(file: &str) -> Vec<RowKey> {
-        let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..AmountFormat::of(2) };
+    fn parse_row_keys(file: &str) -> Vec<RowKey> {
+        let comma =
+            AmountFormat { decimal: Some(','), thousands: Some('.'), ..AmountFormat::with_decimals(2) };
         let is_comma = file.contains(",5");
         let form = KeyFormat {
             columns: vec![0, 1, 2, 3],
@@ -358,30 +369,30 @@ mod tests {
             input_format: if is_comma {
                 comma
             } else {
-                AmountFormat { decimal: Some('.'), ..AmountFormat::of(2) }
+                AmountFormat { decimal: Some('.'), ..AmountFormat::with_decimals(2) }
             },
             output_format: comma,
         };
-        let mut table = Table::open(file.as_bytes(), &TableConfig::default()).unwrap();
+        let mut table = TableReader::open(file.as_bytes(), &TableConfig::default()).unwrap();
         let mut keys = Vec::new();
         while let Some(row) = table.next_row().unwrap() {
-            keys.push(form.key(row, 20_148));
+            keys.push(form.build_key(row, 20_148));
         }
         keys
     }
 
     #[test]
     fn key_is_independent_of_how_the_file_was_saved() {
-        let clean = keys("Datum;Text;Betrag;Nr\n01.03.2025;Bäcker;-1.234,50;100001\n");
+        let clean = parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025;Bäcker;-1.234,50;100001\n");
         assert_eq!(&*clean[0].text, "01.03.2025\u{1f}Bäcker\u{1f}-1.234,50\u{1f}100001");
         assert_eq!(clean[0].raw, None);
         for resaved in [
             "Datum;Text;Betrag;Nr\n1.3.2025;Ba\u{308}cker;-1234,5;100001,0\n",
             "Datum\tText\tBetrag\tNr\n01.03.2025 00:00:00\tB\u{e4}cker\t-1,234.50\t100,001\n",
         ] {
-            assert_eq!(keys(resaved)[0].text, clean[0].text, "{resaved}");
+            assert_eq!(parse_row_keys(resaved)[0].text, clean[0].text, "{resaved}");
         }
-        let timed = keys("Datum;Text;Betrag;Nr\n01.03.2025 10:15;Bäcker;-1,50;1\n");
+        let timed = parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025 10:15;Bäcker;-1,50;1\n");
         assert!(timed[0].text.starts_with("01.03.2025 10:15"), "the time distinguishes rows");
     }
 
@@ -390,13 +401,16 @@ mod tests {
         let clean = RowKey::from("DE\u{1f}0017\u{1f}5");
         assert_eq!(clean.resaved_variants(), ["DE\u{1f}17\u{1f}5"]);
         let saved = RowKey::from("DE\u{1f}17\u{1f}5");
-        let paddings = saved.paddings(false);
-        let pads_to = |padding: &Padding, text: &str| saved.padded(padding) == [text];
+        let paddings = saved.possible_paddings(false);
+        let pads_to = |padding: &ZeroPadding, text: &str| saved.padded_variants(padding) == [text];
         assert!(paddings.iter().any(|padding| pads_to(padding, &clean.text)));
-        assert!(saved.padded(&Padding(vec![(1, 2)])).is_empty(), "the number already has that many digits");
-        let both = saved.paddings(true);
+        assert!(
+            saved.padded_variants(&ZeroPadding(vec![(1, 2)])).is_empty(),
+            "the number already has that many digits"
+        );
+        let both = saved.possible_paddings(true);
         assert!(both.iter().any(|padding| pads_to(padding, "DE\u{1f}0017\u{1f}05")));
-        assert!(RowKey::from("rent\u{1f}5.00").paddings(true).is_empty());
+        assert!(RowKey::from("rent\u{1f}5.00").possible_paddings(true).is_empty());
     }
 
     #[test]
@@ -409,7 +423,7 @@ mod tests {
         assert!(RowKey::from("rent\u{1f}5.00").legacy_keys().is_empty());
         let saved = RowKey { text: "5,00".into(), raw: Some("5".into()), alternatives: "".into() };
         assert_eq!(saved.legacy_keys(), ["5"]);
-        let spelt = &keys("Datum;Text;Betrag;Nr\n01.03.2025;OCT1;-1,50;12.50\n")[0];
+        let spelt = &parse_row_keys("Datum;Text;Betrag;Nr\n01.03.2025;OCT1;-1,50;12.50\n")[0];
         assert_eq!(&*spelt.text, "01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.50");
         let legacy = spelt.legacy_keys();
         assert!(legacy.contains(&"01.03.2025\u{1f}OCT1\u{1f}-1,50\u{1f}12.50".to_owned()), "{legacy:?}");

@@ -51,12 +51,12 @@ pub use error::{ImportError, ImportErrorCause};
 pub use exported::{
     ExportKind, ImportSummary, detect_export_kind, replay_into_cluster, replay_into_directory,
 };
-pub use guess::{MappingDraft, MappingPreview, preview};
+pub use guess::{MappingDraft, MappingPreview, preview_mapping};
 pub use loans::{LoanImport, LoanImportSummary, RejectedLoan, is_loan_mapping};
 pub use mapping::{ImportedKind, read_mapping};
 pub use posting::{PostingCounts, UnpostedRow};
 pub use progress::{ImportProgress, ProgressEvent};
 pub use report::{Difference, ImportOutcome, LedgerTotals, SkippedLine};
 pub use run::{CheckedImport, PostingOptions};
-pub use statement::statements;
+pub use statement::read_statements;
 pub use target::ImportTarget;

@@ -22,7 +22,7 @@ use fen_book::{Account, AccountId, Amount, Code, LedgerCode, Outcome, Transfer, 
 use fen_connection::report_query;
 use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
 use fen_json::loans::business_date;
-use fen_tabular::{AmountFormat, IntegerFormat, Table, TableConfig, TableRow, plain_number};
+use fen_tabular::{AmountFormat, IntegerFormat, TableConfig, TableReader, TableRow, parse_formatted_integer};
 use fen_terms::{Currency, Day, Percent, Rate};
 pub use mapping::is_loan_mapping;
 use mapping::{ColumnIndexes, LoanMapping};
@@ -40,7 +40,7 @@ const LISTED_REJECTIONS_MAX: usize = 20;
 
 /// A loan as read from its row.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct Loan {
+struct ImportedLoan {
     line: u64,
     key: String,
     id: u128,
@@ -103,7 +103,7 @@ impl RejectedLoan {
 }
 
 impl LoanImportSummary {
-    fn record_rejection(&mut self, loan: &Loan, step: &str, status: String) {
+    fn record_rejection(&mut self, loan: &ImportedLoan, step: &str, status: String) {
         self.rejected_count += 1;
         if self.rejected.len() < LISTED_REJECTIONS_MAX {
             let loan = format!("line {}: loan {}: {step}", loan.line, loan.key);
@@ -115,7 +115,7 @@ impl LoanImportSummary {
 /// Loans that have been read and are ready to be imported.
 pub struct LoanImport {
     mapping: LoanMapping,
-    loans: Vec<Loan>,
+    loans: Vec<ImportedLoan>,
 }
 
 impl LoanImport {
@@ -143,7 +143,7 @@ impl LoanImport {
 }
 
 /// Reads all loans in a file. One invalid row rejects the entire file.
-fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, ImportError> {
+fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<ImportedLoan>, ImportError> {
     let rejected_file = |message: String| ImportError::rejected(format!("{}: {message}", path.display()));
     let file = File::open(path).map_err(|error| {
         ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
@@ -155,10 +155,10 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, ImportError> {
         allow_short_rows: true,
         ..TableConfig::default()
     };
-    let mut table = Table::open(file, &form).map_err(|error| rejected_file(error.to_string()))?;
-    let columns = ColumnIndexes::find(mapping, &table).map_err(|message| {
+    let mut table = TableReader::open(file, &form).map_err(|error| rejected_file(error.to_string()))?;
+    let columns = ColumnIndexes::resolve_columns(mapping, &table).map_err(|message| {
         ImportError::usage(format!("{}: {message}", path.display()))
-            .help(format!("the file's columns are {}", table.header().join(", ")))
+            .with_help(format!("the file's columns are {}", table.header().join(", ")))
     })?;
     let mut loans = Vec::new();
     while let Some(row) = table.next_row().map_err(|error| rejected_file(error.to_string()))? {
@@ -170,13 +170,17 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, ImportError> {
     Ok(loans)
 }
 
-fn parse_loan_row(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Result<Loan, String> {
+fn parse_loan_row(
+    row: TableRow<'_>,
+    mapping: &LoanMapping,
+    columns: &ColumnIndexes,
+) -> Result<ImportedLoan, String> {
     let currency = Currency::from_number(mapping.ledger);
     let form = AmountFormat {
         decimal: mapping.decimal,
         thousands: mapping.thousands,
         currency: currency.map(Currency::code),
-        ..AmountFormat::of(currency.map_or(0, Currency::decimals))
+        ..AmountFormat::with_decimals(currency.map_or(0, Currency::decimals))
     };
     let amount = |column: usize| {
         let parsed = form.read(row.cell(column)).map_err(|error| format!("{error}; {}", error.help()))?;
@@ -185,7 +189,7 @@ fn parse_loan_row(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnInde
     let day = |column: usize| read_day(row.cell(column), &mapping.date_format);
     let number = |column: usize| {
         let cell = row.cell(column);
-        let digits = match plain_number(cell) {
+        let digits = match parse_formatted_integer(cell) {
             Some((digits, IntegerFormat::WithDecimals)) => digits,
             Some((_, IntegerFormat::Grouped(_))) | None => Cow::Borrowed(cell),
         };
@@ -207,7 +211,7 @@ fn parse_loan_row(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnInde
         terms.periods = Some(u16::try_from(number(column)?).map_err(too_many)?);
     }
     terms.first_due_on = columns.first_due_on.map(day).transpose()?;
-    Ok(Loan {
+    Ok(ImportedLoan {
         line: row.line(),
         key: row.cell(columns.id).to_owned(),
         id: number(columns.id)?,
@@ -235,9 +239,9 @@ struct LoanMigration<'a> {
 
 impl LoanMigration<'_> {
     /// Derives the id of one of a loan's events.
-    fn event_id(&self, loan: &Loan, event_name: &str) -> u128 {
+    fn event_id(&self, loan: &ImportedLoan, event_name: &str) -> u128 {
         let name = format!("{event_name}\u{1f}{}", loan.id);
-        Uuid::new_v5(&self.mapping.namespace(), name.as_bytes()).as_u128()
+        Uuid::new_v5(&self.mapping.id_namespace(), name.as_bytes()).as_u128()
     }
 
     fn contra_account_id(&self) -> AccountId {
@@ -251,13 +255,13 @@ impl LoanMigration<'_> {
             Some(today) if today <= as_of.to_string() => Err(ImportError::rejected(format!(
                 "the ledger's business date is {today}, but the loans are as of {as_of}"
             ))
-            .help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}"))),
+            .with_help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}"))),
             Some(_) => Ok(()),
             None => Ok(self.books.run_day_end(business_date(as_of)).map(drop)?),
         }
     }
 
-    fn import_batch(&mut self, loans: &[Loan]) -> Result<(), ImportError> {
+    fn import_batch(&mut self, loans: &[ImportedLoan]) -> Result<(), ImportError> {
         let (mapping, contra) = (self.mapping, self.contra_account_id());
         let ledger = LedgerCode::new(mapping.ledger);
         let account = |id, code| Account { id, ledger, code: Code::new(code), ..Account::default() };
@@ -278,7 +282,7 @@ impl LoanMigration<'_> {
                 ..Opening::default()
             })),
         });
-        let statuses = statuses(&self.books.apply_loan_events(&disbursements.collect::<Vec<_>>())?);
+        let statuses = status_names(&self.books.apply_loan_events(&disbursements.collect::<Vec<_>>())?);
         let mut accepted = Vec::with_capacity(loans.len());
         for (loan, status) in loans.iter().zip(statuses) {
             match status.as_str() {
@@ -295,11 +299,15 @@ impl LoanMigration<'_> {
             return Ok(());
         }
         self.move_principal_to_contra(&accepted, contra)?;
-        self.repay(&accepted, contra)
+        self.post_past_repayments(&accepted, contra)
     }
 
     /// Moves the disbursed principal to the contra account, since the customer received it long ago.
-    fn move_principal_to_contra(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
+    fn move_principal_to_contra(
+        &mut self,
+        loans: &[&ImportedLoan],
+        contra: AccountId,
+    ) -> Result<(), ImportError> {
         let events = loans.iter().map(|loan| Transfer {
             id: TransferId::new(self.event_id(loan, "principal")),
             debit_account_id: AccountId::new(loan.account),
@@ -310,13 +318,17 @@ impl LoanMigration<'_> {
             user_data_128: loan.id,
             ..Transfer::default()
         });
-        let statuses = statuses(&self.books.create_transfers(&events.collect::<Vec<_>>())?);
+        let statuses = status_names(&self.books.create_transfers(&events.collect::<Vec<_>>())?);
         self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be migrated");
         Ok(())
     }
 
     /// Posts the amounts already paid on their due dates, oldest first.
-    fn repay(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
+    fn post_past_repayments(
+        &mut self,
+        loans: &[&ImportedLoan],
+        contra: AccountId,
+    ) -> Result<(), ImportError> {
         let found = self.books.run_report(report_query::Loans(loans.iter().map(|loan| loan.id).collect()))?;
         let mut events = Vec::new();
         let mut payers = Vec::new();
@@ -337,13 +349,17 @@ impl LoanMigration<'_> {
         }
         for (events, payers) in events.chunks(LOANS_PER_COMMAND_MAX).zip(payers.chunks(LOANS_PER_COMMAND_MAX))
         {
-            let statuses = statuses(&self.books.apply_loan_events(events)?);
+            let statuses = status_names(&self.books.apply_loan_events(events)?);
             self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be migrated");
         }
         Ok(())
     }
 
-    fn record_failures<'l>(&mut self, statuses: impl Iterator<Item = (&'l Loan, String)>, step: &str) {
+    fn record_failures<'l>(
+        &mut self,
+        statuses: impl Iterator<Item = (&'l ImportedLoan, String)>,
+        step: &str,
+    ) {
         for (loan, status) in statuses.filter(|(_, status)| !matches!(status.as_str(), "created" | "exists"))
         {
             self.summary.record_rejection(loan, &format!("{step}: "), status);
@@ -377,7 +393,7 @@ fn repayments_to_post(
     payments
 }
 
-fn statuses<S: Display>(outcomes: &[Outcome<S>]) -> Vec<String> {
+fn status_names<S: Display>(outcomes: &[Outcome<S>]) -> Vec<String> {
     outcomes.iter().map(|outcome| outcome.status.to_string()).collect()
 }
 
@@ -386,7 +402,7 @@ mod tests {
     use super::*;
     use fen_json::responses::MinorUnits;
 
-    fn instalment(due_on: &str) -> InstalmentView {
+    fn sample_instalment(due_on: &str) -> InstalmentView {
         let none = ComponentAmounts::default();
         let due = ComponentAmounts { principal: MinorUnits(100), interest: MinorUnits(5), ..none };
         InstalmentView {
@@ -406,7 +422,7 @@ mod tests {
 
     #[test]
     fn payments_cover_the_oldest_instalments_first() {
-        let mut rows = ["2026-01-01", "2026-02-01", "2026-03-01"].map(instalment);
+        let mut rows = ["2026-01-01", "2026-02-01", "2026-03-01"].map(sample_instalment);
         let as_of = Day::parse("2026-02-10").unwrap();
         let paid = |amount| repayments_to_post(&rows, amount, 0, as_of);
         let on = |day: &str, amount| (Day::parse(day).unwrap(), amount);

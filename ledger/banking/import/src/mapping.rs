@@ -73,7 +73,7 @@ pub(crate) struct FeeRule {
 #[serde(deny_unknown_fields)]
 pub(crate) struct SkipRule {
     /// The column values that such a row has.
-    pub(crate) when: Condition,
+    pub(crate) when: RowCondition,
 }
 
 /// Whether rows with the same key are separate payments.
@@ -268,7 +268,7 @@ pub(crate) struct ContraRule {
     pub(crate) code: u16,
     /// The column values that the rule matches. Empty matches every row.
     #[serde(default)]
-    pub(crate) when: Condition,
+    pub(crate) when: RowCondition,
 }
 
 /// A reason code and the rows to which it applies.
@@ -279,11 +279,11 @@ pub(crate) struct CodeRule {
     pub(crate) number: u16,
     /// The column values that the rule matches. Empty matches every row.
     #[serde(default)]
-    pub(crate) when: Condition,
+    pub(crate) when: RowCondition,
 }
 
 /// A row condition: each listed column must contain one of the given values.
-pub(crate) type Condition = BTreeMap<String, Vec<String>>;
+pub(crate) type RowCondition = BTreeMap<String, Vec<String>>;
 
 /// Values stored with the transfer for lookups.
 #[derive(Deserialize, Default, Debug)]
@@ -326,7 +326,7 @@ pub(crate) enum OpeningRule {
 }
 
 impl AmountRule {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         match (&self.column, &self.credit_column, &self.debit_column) {
             (Some(_), None, None) => {}
             (None, Some(_), Some(_)) if self.sign.is_none() => {}
@@ -359,7 +359,7 @@ impl Mapping {
     pub(crate) fn read(path: &Path, text: &str) -> Result<Self, ImportError> {
         let mapping: Self = from_toml(text).map_err(|error| {
             ImportError::usage(format!("{}: {error}", path.display()))
-                .help("ops/examples/berka.toml explains every key of a mapping")
+                .with_help("ops/examples/berka.toml explains every key of a mapping")
         })?;
         mapping.check().map_err(|message| ImportError::usage(format!("{}: {message}", path.display())))?;
         Ok(mapping)
@@ -401,7 +401,7 @@ impl Mapping {
         }
         match (self.records, &self.amount) {
             (ImportedKind::Transfers, Some(amount)) => {
-                amount.check()?;
+                amount.validate()?;
                 self.check_transfers()
             }
             (ImportedKind::Transfers, None) => Err("amount: is missing".into()),
@@ -452,7 +452,7 @@ impl Mapping {
     }
 
     /// Returns the columns referenced by all mapping keys except the rule conditions.
-    fn columns(&self) -> Vec<&ColumnRef> {
+    fn referenced_columns(&self) -> Vec<&ColumnRef> {
         let mut columns: Vec<&ColumnRef> = self.key.iter().collect();
         columns.push(&self.date.column);
         columns.extend(self.account.column.as_ref());
@@ -479,7 +479,7 @@ impl Mapping {
 
     /// Returns the highest column that is referenced by number, or 0 if there is none.
     pub(crate) fn max_column_number(&self) -> usize {
-        let numbers = self.columns().into_iter().map(|column| match column {
+        let numbers = self.referenced_columns().into_iter().map(|column| match column {
             ColumnRef::Number(number) => *number,
             ColumnRef::Name(_) => 0,
         });
@@ -488,7 +488,7 @@ impl Mapping {
 
     /// Returns all columns that are referenced by name. They are used to find the header.
     pub(crate) fn column_names(&self) -> Vec<String> {
-        let named = self.columns().into_iter().filter_map(|column| match column {
+        let named = self.referenced_columns().into_iter().filter_map(|column| match column {
             ColumnRef::Name(name) => Some(name.clone()),
             ColumnRef::Number(_) => None,
         });
@@ -501,7 +501,7 @@ impl Mapping {
     }
 
     /// Returns the namespace for derived ids.
-    pub(crate) fn namespace(&self) -> Uuid {
+    pub(crate) fn id_namespace(&self) -> Uuid {
         Uuid::parse_str(&self.namespace)
             .unwrap_or_else(|_| Uuid::new_v5(&Uuid::NAMESPACE_OID, self.namespace.as_bytes()))
     }
@@ -511,7 +511,7 @@ impl Mapping {
 pub fn read_mapping(map: &Path) -> Result<String, ImportError> {
     read_document_file(map).map_err(|error| {
         let failure = ImportError::unreachable(format!("{}: cannot be read: {error}", map.display()));
-        if map.is_file() { failure } else { failure.help("check the path of the mapping") }
+        if map.is_file() { failure } else { failure.with_help("check the path of the mapping") }
     })
 }
 
@@ -523,20 +523,24 @@ mod tests {
         Mapping::read(Path::new("map.toml"), text).map_err(|failure| failure.to_string())
     }
 
-    const EXAMPLE: &str = include_str!("../../../../ops/examples/berka.toml");
+    const EXAMPLE_MAPPING: &str = include_str!("../../../../ops/examples/berka.toml");
 
     #[test]
     fn bundled_example_is_valid() {
-        let mapping = read(EXAMPLE).unwrap();
+        let mapping = read(EXAMPLE_MAPPING).unwrap();
         assert_eq!(mapping.order, RowOrder::ByRunningBalance);
     }
 
     #[test]
     fn errors_name_the_invalid_key() {
-        let without = |line: &str| EXAMPLE.replace(line, "");
+        let without = |line: &str| EXAMPLE_MAPPING.replace(line, "");
         assert!(read(&without("namespace = \"pkdd99-berka\"")).unwrap_err().contains("namespace"));
-        assert!(read(&format!("colour = 1\n{EXAMPLE}")).unwrap_err().contains("colour"));
-        assert!(read(&EXAMPLE.replace("number = 203", "number = 0")).unwrap_err().contains("ledger.number"));
+        assert!(read(&format!("colour = 1\n{EXAMPLE_MAPPING}")).unwrap_err().contains("colour"));
+        assert!(
+            read(&EXAMPLE_MAPPING.replace("number = 203", "number = 0"))
+                .unwrap_err()
+                .contains("ledger.number")
+        );
         assert!(read("namespace = ").unwrap_err().starts_with("map.toml: TOML parse error at line 1"));
     }
 }

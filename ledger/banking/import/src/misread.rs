@@ -89,7 +89,7 @@ mod tests {
     use crate::mapping::{OpeningRule, RowOrder};
     use crate::row::ResolvedRow;
 
-    fn objection(rows: &[(i128, i128)]) -> Option<String> {
+    fn detect_misread(rows: &[(i128, i128)]) -> Option<String> {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::Zero);
         let mut evidence = MisreadDetector::default();
         let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| ResolvedRow {
@@ -114,17 +114,21 @@ mod tests {
 
     #[test]
     fn inverted_sign_is_distinguished_from_a_single_break() {
-        assert!(objection(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some());
+        assert!(detect_misread(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some());
         let mut long: Vec<(i128, i128)> = (1..=40).map(|number| (1, number)).collect();
         long.push((5, 35));
-        assert_eq!(objection(&long), None, "one row in forty is only reported, like any other break");
-        let misread = objection(&[(900, 900), (400, 500), (35, 465)]).unwrap();
+        assert_eq!(detect_misread(&long), None, "one row in forty is only reported, like any other break");
+        let misread = detect_misread(&[(900, 900), (400, 500), (35, 465)]).unwrap();
         assert!(
             misread.starts_with("by the printed balances, 2 deposits are withdrawals (the first on line 2)")
         );
-        assert_eq!(objection(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
-        assert_eq!(objection(&[(100, 700), (-5, 695)]), None, "the file starts after the account was opened");
-        let shuffled = objection(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
+        assert_eq!(detect_misread(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
+        assert_eq!(
+            detect_misread(&[(100, 700), (-5, 695)]),
+            None,
+            "the file starts after the account was opened"
+        );
+        let shuffled = detect_misread(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
         assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows");
     }
 }

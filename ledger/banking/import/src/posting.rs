@@ -14,12 +14,12 @@ mod leading_zeros;
 
 use crate::accounts::ImportedAccounts;
 use crate::error::ImportError;
-use crate::key::Padding;
+use crate::key::ZeroPadding;
 use crate::mapping::{ImportedKind, Mapping};
 use crate::row::ResolvedRow;
 use crate::row_ids::{AlternativeIds, RowId};
 use crate::target::ImportTarget;
-use crate::timestamps::{DayField, TimestampGenerator, after};
+use crate::timestamps::{DayField, TimestampGenerator, timestamp_after};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
     LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
@@ -100,7 +100,7 @@ pub(crate) struct BatchPoster<'a> {
     /// Rows to retry under their next id, because the previous one is consumed.
     retries: Vec<PendingTransfer>,
     /// The zero paddings found so far in rows that are in the ledger.
-    paddings: Vec<Padding>,
+    paddings: Vec<ZeroPadding>,
     /// Transfer ids claimed by rows of this import, as their own or as an alternative id. No other row may
     /// match them.
     claimed: HashSet<TransferId>,
@@ -145,7 +145,7 @@ impl<'a> BatchPoster<'a> {
     }
 
     /// Returns the outcome counts so far.
-    pub(crate) fn posted(&self) -> &PostingCounts {
+    pub(crate) fn outcome_counts(&self) -> &PostingCounts {
         &self.counts
     }
 
@@ -159,7 +159,7 @@ impl<'a> BatchPoster<'a> {
         self.timestamps.set_day(row.day);
         match self.mapping.records {
             ImportedKind::Transfers if id.is_duplicate => {
-                self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists");
+                self.counts.count_outcome(RowOutcome::Duplicate, PendingRow::from_row(row), "exists");
             }
             ImportedKind::Transfers => self.push_transfer(row, id, accounts),
             ImportedKind::Accounts => self.push_account(row, accounts)?,
@@ -185,10 +185,10 @@ impl<'a> BatchPoster<'a> {
             }
         }
         if !self.opened.insert(imported.id) {
-            self.counts.count(RowOutcome::Duplicate, PendingRow::of(row), "exists");
+            self.counts.count_outcome(RowOutcome::Duplicate, PendingRow::from_row(row), "exists");
             return Ok(());
         }
-        let timestamp = self.timestamps.next_account();
+        let timestamp = self.timestamps.next_account_timestamp();
         self.seen += 1;
         if self.seen > self.skip {
             let account = Account {
@@ -197,7 +197,7 @@ impl<'a> BatchPoster<'a> {
                 user_data_32: row.user_data.2,
                 ..imported_account(imported.id, imported.ledger, row.code, self.customer_flags, timestamp)
             };
-            self.openings.push((account, PendingRow::of(row)));
+            self.openings.push((account, PendingRow::from_row(row)));
         }
         Ok(())
     }
@@ -235,7 +235,7 @@ impl<'a> BatchPoster<'a> {
             ..Transfer::default()
         };
         self.transfers
-            .push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::of(row) }));
+            .push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::from_row(row) }));
     }
 
     /// Posts the collected rows, opening accounts before the transfers that need them.
@@ -255,7 +255,7 @@ impl<'a> BatchPoster<'a> {
         while !requested.is_empty() {
             let new = self.skip_already_posted(requested)?;
             let new = self.skip_posted_with_padding(new)?;
-            let overtaken = self.post(new)?;
+            let overtaken = self.post_with_timestamps(new)?;
             self.post_with_current_timestamps(overtaken)?;
             requested = std::mem::take(&mut self.retries);
         }
@@ -264,9 +264,9 @@ impl<'a> BatchPoster<'a> {
 
     /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
     /// id, since the cause may be gone.
-    fn reject(&mut self, (transfer, pending): PendingTransfer, status: CreateTransferStatus) {
+    fn reject_or_retry(&mut self, (transfer, pending): PendingTransfer, status: CreateTransferStatus) {
         if status != CreateTransferStatus::IdAlreadyFailed || pending.rejections >= ATTEMPTS_MAX {
-            self.counts.count(RowOutcome::Rejected, pending, status.name());
+            self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }
         let id = TransferId::new(RowId::retry_id(transfer.id.get()));
@@ -286,7 +286,7 @@ impl<'a> BatchPoster<'a> {
             };
             self.counts.accounts_opened += u64::from(row_outcome == RowOutcome::Created);
             self.counts.late += u64::from(row_outcome == RowOutcome::Created && is_late);
-            self.counts.count(row_outcome, pending, status.name());
+            self.counts.count_outcome(row_outcome, pending, status.name());
         }
         Ok(())
     }
@@ -337,7 +337,7 @@ impl<'a> BatchPoster<'a> {
         let timestamp = |account: &mut Account| {
             let is_late = account.timestamp <= last && !lookup_transfers.contains(&account.id);
             if !lookup_transfers.contains(&account.id) {
-                account.timestamp = account.timestamp.max(after(last));
+                account.timestamp = account.timestamp.max(timestamp_after(last));
                 last = account.timestamp;
             }
             is_late
@@ -365,7 +365,10 @@ impl<'a> BatchPoster<'a> {
         let alternatives = |(transfer, pending): &PendingTransfer| -> Vec<TransferId> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
             let alternative_ids = pending.alternatives.iter().filter(|_| is_unmatched);
-            alternative_ids.flat_map(|alternative_ids| alternative_ids.ids()).map(TransferId::new).collect()
+            alternative_ids
+                .flat_map(|alternative_ids| alternative_ids.unpadded_ids())
+                .map(TransferId::new)
+                .collect()
         };
         let alternatives: Vec<Vec<TransferId>> = requested.iter().map(alternatives).collect();
         let found_by_alternative = self.lookup_transfers(&alternatives.concat())?;
@@ -386,9 +389,10 @@ impl<'a> BatchPoster<'a> {
             });
             match lookup_transfers {
                 Some(lookup_transfers) if self.is_same_transfer(&lookup_transfers, &transfer) => {
-                    let row_outcome =
-                        RowOutcome::exists(self.day_field.belongs_to_day(&lookup_transfers, pending.day));
-                    self.counts.count(row_outcome, pending, "exists");
+                    let row_outcome = RowOutcome::for_existing_transfer(
+                        self.day_field.belongs_to_day(&lookup_transfers, pending.day),
+                    );
+                    self.counts.count_outcome(row_outcome, pending, "exists");
                 }
                 // If a transfer exists but differs, the ledger rejects the row and names the difference.
                 Some(_) | None => new.push((transfer, pending)),
@@ -419,14 +423,17 @@ impl<'a> BatchPoster<'a> {
 
     /// Posts rows on their own dates, or directly after the ledger's latest entry. Returns the rows that the
     /// ledger has overtaken in the meantime.
-    fn post(&mut self, requested: Vec<PendingTransfer>) -> Result<Vec<PendingTransfer>, ImportError> {
+    fn post_with_timestamps(
+        &mut self,
+        requested: Vec<PendingTransfer>,
+    ) -> Result<Vec<PendingTransfer>, ImportError> {
         if self.timestamps.until.only_now || requested.is_empty() {
             return Ok(requested);
         }
         let mut last = self.timestamps.until.transfers;
         let with_valid_timestamp = |(transfer, pending): &PendingTransfer| {
             let is_late = transfer.timestamp <= last;
-            last = transfer.timestamp.max(after(last));
+            last = transfer.timestamp.max(timestamp_after(last));
             let transfer = Transfer { timestamp: last, ..*transfer };
             if is_late { self.day_field.with_day(transfer, pending.day) } else { transfer }
         };
@@ -442,17 +449,19 @@ impl<'a> BatchPoster<'a> {
             let row_outcome = match outcome.status == CreateTransferStatus::Created {
                 true => RowOutcome::Created,
                 false if outcome.status != CreateTransferStatus::Exists => RowOutcome::Rejected,
-                false => RowOutcome::exists(self.day_field.belongs_to_day(&booked, pending.day)),
+                false => {
+                    RowOutcome::for_existing_transfer(self.day_field.belongs_to_day(&booked, pending.day))
+                }
             };
             if row_outcome == RowOutcome::Rejected {
-                self.reject((original, pending), outcome.status);
+                self.reject_or_retry((original, pending), outcome.status);
                 continue;
             }
             if row_outcome == RowOutcome::Created {
                 self.timestamps.until.transfers = transfer.timestamp;
                 self.counts.late += u64::from(transfer.timestamp != original.timestamp);
             }
-            self.counts.count(row_outcome, pending, outcome.status.name());
+            self.counts.count_outcome(row_outcome, pending, outcome.status.name());
         }
         Ok(overtaken)
     }
@@ -473,11 +482,11 @@ impl<'a> BatchPoster<'a> {
             let until = &mut self.timestamps.until;
             until.transfers = until.transfers.max(outcome.timestamp);
             if outcome.status != CreateTransferStatus::Created {
-                self.reject(row, outcome.status);
+                self.reject_or_retry(row, outcome.status);
                 continue;
             }
             self.counts.late += 1;
-            self.counts.count(RowOutcome::Created, row.1, outcome.status.name());
+            self.counts.count_outcome(RowOutcome::Created, row.1, outcome.status.name());
         }
         Ok(())
     }
@@ -487,7 +496,7 @@ impl<'a> BatchPoster<'a> {
         if !self.opened.insert(id) {
             return;
         }
-        let timestamp = self.timestamps.next_account();
+        let timestamp = self.timestamps.next_account_timestamp();
         if self.seen >= self.skip {
             self.account_names.insert(id, name.to_owned());
             self.accounts.push(imported_account(id, ledger, code, flags, timestamp));
@@ -498,7 +507,7 @@ impl<'a> BatchPoster<'a> {
         let name = self.account_names.get(&account.id.get()).map_or("", String::as_str);
         let failure =
             ImportError::rejected(format!("account '{name}' (id {}) was rejected: {status}", account.id));
-        failure.help(
+        failure.with_help(
             "the account already exists with different fields; change the mapping's account rule to \
                  match it",
         )
@@ -506,7 +515,7 @@ impl<'a> BatchPoster<'a> {
 }
 
 impl PendingRow {
-    fn of(row: &ResolvedRow) -> Self {
+    fn from_row(row: &ResolvedRow) -> Self {
         Self {
             row: row.number,
             line: row.line,
@@ -529,13 +538,13 @@ enum RowOutcome {
 
 impl RowOutcome {
     /// Classifies an existing transfer: it is either this row, or a row of another date with the same key.
-    fn exists(is_of_its_day: bool) -> Self {
+    fn for_existing_transfer(is_of_its_day: bool) -> Self {
         if is_of_its_day { Self::Present } else { Self::Duplicate }
     }
 }
 
 impl PostingCounts {
-    fn count(&mut self, row_outcome: RowOutcome, pending: PendingRow, status: &'static str) {
+    fn count_outcome(&mut self, row_outcome: RowOutcome, pending: PendingRow, status: &'static str) {
         match row_outcome {
             RowOutcome::Created => self.created += 1,
             RowOutcome::Present => self.present += 1,
@@ -605,7 +614,7 @@ fn account_flags(names: &[String]) -> Result<AccountFlags, ImportError> {
         let Some((_, flag)) = allowed.clone().find(|(flag_name, _)| flag_name == name) else {
             let flag_name: Vec<&str> = allowed.map(|(flag_name, _)| *flag_name).collect();
             return Err(ImportError::usage(format!("account.flags: '{name}' is not an allowed flag"))
-                .help(format!("allowed flags are {}", flag_name.join(", "))));
+                .with_help(format!("allowed flags are {}", flag_name.join(", "))));
         };
         flags = flags.with(*flag);
     }

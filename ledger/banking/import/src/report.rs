@@ -59,7 +59,7 @@ impl DifferenceReport {
             Some(path) => {
                 let file = File::create(&path).map_err(|error| {
                     ImportError::unreachable(format!("{}: cannot write the report: {error}", path.display()))
-                        .help("specify another file with --report")
+                        .with_help("specify another file with --report")
                 })?;
                 Some((path, csv::Writer::from_writer(BufWriter::new(file))))
             }
@@ -137,12 +137,12 @@ pub struct LedgerTotals {
 
 impl LedgerTotals {
     /// Creates empty totals for a ledger.
-    pub(crate) fn of(ledger: u32) -> Self {
+    pub(crate) fn for_ledger(ledger: u32) -> Self {
         Self { ledger, accounts: 0, debits: 0, credits: 0 }
     }
 
     /// Adds an account. Sums of 128-bit balances may wrap by design: equal sums stay equal.
-    pub(crate) fn add(&mut self, debits: u128, credits: u128) {
+    pub(crate) fn add_account(&mut self, debits: u128, credits: u128) {
         self.accounts += 1;
         self.debits = self.debits.wrapping_add(debits);
         self.credits = self.credits.wrapping_add(credits);

@@ -6,7 +6,7 @@ use crate::mapping::MinusMeaning;
 
 /// An indication of an amount's direction other than its own sign.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Side {
+pub(crate) enum DirectionIndicator {
     /// There is none: the sign alone gives the direction.
     Signed,
     /// The amount is in the credit column, or marked by a credit indicator.
@@ -31,7 +31,7 @@ pub(crate) struct ImportRow {
     /// The amount in minor units, with its printed sign.
     pub(crate) amount: i128,
     /// The indication of the amount's direction.
-    pub(crate) side: Side,
+    pub(crate) side: DirectionIndicator,
     /// The bank's fee for the row, in minor units.
     pub(crate) fee: i128,
     /// The balance that the source printed after the row.
@@ -109,7 +109,7 @@ impl MinusInference {
     }
 
     /// Returns the meaning of a minus in this file.
-    pub(crate) fn minus(&self) -> Result<MinusMeaning, String> {
+    pub(crate) fn minus_meaning(&self) -> Result<MinusMeaning, String> {
         match (self.specified, self.minus, self.unsigned_line) {
             (Some(specified), _, _) => Ok(specified),
             (None, Some(minus), Some(unsigned_line)) => Err(format!(
@@ -148,14 +148,17 @@ impl ImportRow {
     /// Returns the row's signed amount. Credits to the account are positive.
     fn signed_amount(&self, minus: MinusMeaning) -> i128 {
         match self.side {
-            Side::Signed | Side::Credit => self.amount,
-            Side::Debit => debit_effect(self.amount, minus),
+            DirectionIndicator::Signed | DirectionIndicator::Credit => self.amount,
+            DirectionIndicator::Debit => debit_effect(self.amount, minus),
         }
     }
 
     /// Expands the row into its entries: the row itself and its fee, which the printed balance already
     /// includes.
-    pub(crate) fn rows(self, convention: &FileConventions) -> impl Iterator<Item = ResolvedRow> {
+    pub(crate) fn into_resolved_rows(
+        self,
+        convention: &FileConventions,
+    ) -> impl Iterator<Item = ResolvedRow> {
         let amount = self.signed_amount(convention.minus);
         let fee_amount = debit_effect(self.fee, convention.fee_minus);
         let row = ResolvedRow {
@@ -187,7 +190,7 @@ impl ImportRow {
 mod tests {
     use super::*;
 
-    fn entry(line: u64, side: Side, amount: i128) -> ImportRow {
+    fn sample_row(line: u64, side: DirectionIndicator, amount: i128) -> ImportRow {
         ImportRow {
             number: line,
             line,
@@ -207,16 +210,16 @@ mod tests {
 
     fn signed_amounts(specified: Option<MinusMeaning>, entries: &[ImportRow]) -> Result<Vec<i128>, String> {
         let mut inference = MinusInference::new(specified);
-        let debits = entries.iter().filter(|entry| entry.side == Side::Debit);
+        let debits = entries.iter().filter(|entry| entry.side == DirectionIndicator::Debit);
         debits.for_each(|entry| inference.record_debit_sign(entry.line, entry.amount));
-        let minus = inference.minus()?;
+        let minus = inference.minus_meaning()?;
         Ok(entries.iter().map(|entry| entry.signed_amount(minus)).collect())
     }
 
     #[test]
     fn minus_never_turns_withdrawals_into_deposits() {
-        let credit = |amount| entry(2, Side::Credit, amount);
-        let debit = |amount| entry(3, Side::Debit, amount);
+        let credit = |amount| sample_row(2, DirectionIndicator::Credit, amount);
+        let debit = |amount| sample_row(3, DirectionIndicator::Debit, amount);
         assert_eq!(signed_amounts(None, &[credit(900), debit(-400), debit(-35)]), Ok(vec![900, -400, -35]));
         assert_eq!(signed_amounts(None, &[credit(900), debit(400), debit(0)]), Ok(vec![900, -400, 0]));
         assert_eq!(signed_amounts(None, &[credit(-900), debit(400)]), Ok(vec![-900, -400]));
@@ -230,12 +233,13 @@ mod tests {
             signed_amounts(Some(MinusMeaning::Repeats), &[debit(400), debit(-35)]),
             Ok(vec![-400, -35])
         );
-        assert_eq!(signed_amounts(None, &[entry(1, Side::Signed, -5)]), Ok(vec![-5]));
+        assert_eq!(signed_amounts(None, &[sample_row(1, DirectionIndicator::Signed, -5)]), Ok(vec![-5]));
     }
 
     #[test]
     fn fee_becomes_its_own_row_with_a_consistent_balance() {
-        let entry = ImportRow { fee: 50, balance: Some(950), ..entry(2, Side::Signed, -1_000) };
+        let entry =
+            ImportRow { fee: 50, balance: Some(950), ..sample_row(2, DirectionIndicator::Signed, -1_000) };
         let convention = FileConventions {
             minus: MinusMeaning::Repeats,
             fee_minus: MinusMeaning::Repeats,
@@ -243,7 +247,7 @@ mod tests {
             fee_code: Some(9),
             is_newest_first: false,
         };
-        let rows: Vec<ResolvedRow> = entry.rows(&convention).collect();
+        let rows: Vec<ResolvedRow> = entry.into_resolved_rows(&convention).collect();
         assert_eq!((rows[0].amount, rows[0].balance, rows[0].contra), (-1_000, Some(1_000), 0));
         assert_eq!((rows[1].amount, rows[1].balance), (-50, Some(950)));
         assert_eq!((rows[1].contra, rows[1].code, &*rows[1].display_key()), (3, 9, "k (fee)"));

@@ -6,7 +6,7 @@
 
 use crate::balance_check::CheckedRow;
 use crate::key::KEY_SEPARATOR;
-use crate::key::{Padding, RowKey};
+use crate::key::{RowKey, ZeroPadding};
 use std::collections::HashMap;
 use uuid::Uuid;
 
@@ -49,12 +49,12 @@ pub(crate) struct AlternativeIds {
 
 impl AlternativeIds {
     /// Returns all alternative ids except those with leading zeros.
-    pub(crate) fn ids(&self) -> Vec<u128> {
+    pub(crate) fn unpadded_ids(&self) -> Vec<u128> {
         let former = self.key.legacy_keys();
         let mut ids: Vec<u128> = former.iter().map(|key| self.id(key, self.occurrence_as_written)).collect();
         // Rows may have been identical while the distinguishing part was missing, or may be identical now.
         let ids_for = |key: &String, limit| {
-            occurrences(self.occurrence, limit)
+            occurrence_candidates(self.occurrence, limit)
                 .map(|occurrence| self.id(key, occurrence))
                 .collect::<Vec<u128>>()
         };
@@ -66,11 +66,11 @@ impl AlternativeIds {
     }
 
     /// Returns the alternative ids with this zero padding.
-    pub(crate) fn padded_ids(&self, padding: &Padding) -> Vec<u128> {
-        let keys = self.key.padded(padding);
+    pub(crate) fn padded_ids(&self, padding: &ZeroPadding) -> Vec<u128> {
+        let keys = self.key.padded_variants(padding);
         let limit = self.occurrence.min(IDENTICAL_ROWS_MAX);
         let ids = |key: &String| {
-            occurrences(self.occurrence, limit)
+            occurrence_candidates(self.occurrence, limit)
                 .map(|occurrence| self.id(key, occurrence))
                 .collect::<Vec<u128>>()
         };
@@ -78,8 +78,8 @@ impl AlternativeIds {
     }
 
     /// Returns every possible zero padding.
-    pub(crate) fn paddings(&self, pairs: bool) -> Vec<Padding> {
-        self.key.paddings(pairs)
+    pub(crate) fn possible_paddings(&self, pairs: bool) -> Vec<ZeroPadding> {
+        self.key.possible_paddings(pairs)
     }
 
     fn id(&self, key: &str, occurrence: u32) -> u128 {
@@ -135,7 +135,7 @@ impl IdAssigner {
 }
 
 /// Returns a row's own occurrence number, followed by the other numbers from 1 to `limit`.
-fn occurrences(own_occurrence: u32, limit: u32) -> impl Iterator<Item = u32> {
+fn occurrence_candidates(own_occurrence: u32, limit: u32) -> impl Iterator<Item = u32> {
     std::iter::once(own_occurrence).chain((1..=limit).filter(move |other| *other != own_occurrence))
 }
 

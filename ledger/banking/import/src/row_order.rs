@@ -53,13 +53,13 @@ impl OrderDetector {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::row::Side;
+    use crate::row::DirectionIndicator;
 
     fn is_newest_first(rows: &[(u32, u32, i128, Option<i128>)]) -> bool {
         let mut detector = OrderDetector::default();
         for ((account, day, amount, balance), number) in rows.iter().copied().zip(1..) {
             let user_data = (0, 0, 0);
-            let (side, fee, contra, code) = (Side::Signed, 0, 0, 1);
+            let (side, fee, contra, code) = (DirectionIndicator::Signed, 0, 0, 1);
             let key = "".into();
             detector.record_debit_sign(&ImportRow {
                 number,

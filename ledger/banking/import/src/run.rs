@@ -2,7 +2,7 @@
 
 use crate::balance_check::{BalanceChecker, CheckedRow};
 use crate::balance_rule::{BalanceRule, plain_amount_format};
-use crate::check::{FirstPassResult, check};
+use crate::check::{FirstPassResult, check_files};
 use crate::checkpoint::CheckpointFile;
 use crate::days::RowsByDay;
 use crate::error::ImportError;
@@ -48,13 +48,13 @@ impl CheckedImport {
     ) -> Result<Self, ImportError> {
         let mapping = Mapping::read(map, text)?;
         let rule = BalanceRule::from_mapping(&mapping)?;
-        let checked = check(files, &mapping, text, spool_directory, progress)?;
-        rule.check(&mapping, &checked)?;
+        let checked = check_files(files, &mapping, text, spool_directory, progress)?;
+        rule.check_for_misread_rows(&mapping, &checked)?;
         Ok(Self { mapping, rule, checked })
     }
 
     /// Returns the number of rows.
-    pub fn rows(&self) -> u64 {
+    pub fn row_count(&self) -> u64 {
         self.checked.rows
     }
 
@@ -75,7 +75,7 @@ impl CheckedImport {
         let Self { mapping, rule, mut checked } = self;
         checked.accounts.resolve_former_ids(ledger)?;
         if mapping.account.id != Some(AccountNaming::Number) {
-            let namespace = mapping.namespace();
+            let namespace = mapping.id_namespace();
             checked.accounts.resolve_leading_zeros(ledger, &|name| derive_account_id(namespace, name))?;
         }
         let imports = imports_directory(options.data_directory)?;
@@ -87,18 +87,18 @@ impl CheckedImport {
         let skip = mark.rows_present(mapping.records, ledger);
         let posting = BatchPoster::new(ledger, &mapping, options.batch_size, skip)?;
         let has_history = posting.has_history();
-        let mut import = Import {
+        let mut import = RunningImport {
             posting,
-            balance_checker: rule.checker(&mapping),
+            balance_checker: rule.build_checker(&mapping),
             report: DifferenceReport::new(report_path, plain_amount_format(&mapping))?,
-            names: IdAssigner::new(mapping.namespace(), mapping.distinguishes_equal_rows(), has_history),
+            names: IdAssigner::new(mapping.id_namespace(), mapping.distinguishes_equal_rows(), has_history),
             mark,
         };
-        let overlapping = import.post(&mapping, &checked, progress)?;
+        let overlapping = import.post_rows(&mapping, &checked, progress)?;
 
         let (accounts_agree, totals) = import.reconcile_accounts(ledger, &mapping, &checked)?;
         let (breaks, report_path) = import.report.close()?;
-        let posted = import.posting.posted().clone();
+        let posted = import.posting.outcome_counts().clone();
         Ok(ImportOutcome {
             records: mapping.records,
             balance_counts: import.balance_checker.counts(),
@@ -111,7 +111,7 @@ impl CheckedImport {
             totals,
             breaks,
             report: report_path,
-            digest: ledger.digest()?,
+            digest: ledger.ledger_digest_hex()?,
         })
     }
 }
@@ -128,7 +128,7 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, ImportError
 }
 
 /// A running import.
-struct Import<'a> {
+struct RunningImport<'a> {
     posting: BatchPoster<'a>,
     balance_checker: BalanceChecker,
     report: DifferenceReport,
@@ -136,9 +136,9 @@ struct Import<'a> {
     mark: CheckpointFile,
 }
 
-impl Import<'_> {
+impl RunningImport<'_> {
     /// Orders, checks and posts the rows day by day. Returns the number of rows that occur in several files.
-    fn post(
+    fn post_rows(
         &mut self,
         mapping: &Mapping,
         checked: &FirstPassResult,
@@ -175,7 +175,7 @@ impl Import<'_> {
     /// Records the import's progress, unless a row was rejected, in which case every later import must
     /// encounter that row again.
     fn save_progress(&self, last: u128) {
-        let posted = self.posting.posted();
+        let posted = self.posting.outcome_counts();
         if posted.rejected + posted.duplicates == 0 {
             self.mark.write(posted.created + posted.present, last);
         } else {
@@ -195,7 +195,7 @@ impl Import<'_> {
         for (account, index) in checked.accounts.iter().zip(0_u32..) {
             let bank = mapping.contra.iter().map(|rule| (contra_id(account.ledger, rule.number), None));
             expected.extend(bank);
-            expected.insert(account.id, Some(self.balance_checker.sum(index)));
+            expected.insert(account.id, Some(self.balance_checker.running_sum(index)));
         }
         let ids: Vec<AccountId> = expected.keys().copied().map(AccountId::new).collect();
         let mut matching = 0;
@@ -208,7 +208,10 @@ impl Import<'_> {
                     matching += u64::from(same_size && (credits >= debits) == (*sum >= 0));
                 }
                 let number = account.ledger.get();
-                totals.entry(number).or_insert_with(|| LedgerTotals::of(number)).add(debits, credits);
+                totals
+                    .entry(number)
+                    .or_insert_with(|| LedgerTotals::for_ledger(number))
+                    .add_account(debits, credits);
             }
         }
         Ok((matching, totals.into_values().collect()))

@@ -47,7 +47,7 @@ pub(crate) fn classify_difference(difference: i128, rounding: i128) -> BalanceMa
 /// The number of breaks and rounding differences of an order. Lower is better, and breaks take precedence.
 type MismatchCounts = (u32, u32);
 
-fn cost(balance_before: i128, row: PrintedRow, rounding: i128) -> MismatchCounts {
+fn count_mismatches(balance_before: i128, row: PrintedRow, rounding: i128) -> MismatchCounts {
     match classify_difference(balance_before + row.amount - row.balance, rounding) {
         BalanceMatch::Agrees => (0, 0),
         BalanceMatch::Rounded => (0, 1),
@@ -88,7 +88,7 @@ fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> V
     let mut best: Vec<MismatchCounts> = vec![(0, 0); sets * width];
     let balance_after = |last: usize| rows.get(last).map_or(balance_before, |row| row.balance);
     let cost_via = |best: &[MismatchCounts], set: usize, last: usize, next: usize| {
-        let step = cost(balance_after(last), rows[next], rounding);
+        let step = count_mismatches(balance_after(last), rows[next], rounding);
         let rest = best[(set & !(1 << next)) * width + next];
         (step.0 + rest.0, step.1 + rest.1)
     };
@@ -145,13 +145,13 @@ fn greedy_order(balance_before: i128, rows: &[PrintedRow]) -> Vec<usize> {
 mod tests {
     use super::*;
 
-    fn rows(pairs: &[(i128, i128)]) -> Vec<PrintedRow> {
+    fn sample_rows(pairs: &[(i128, i128)]) -> Vec<PrintedRow> {
         pairs.iter().map(|(amount, balance)| PrintedRow { amount: *amount, balance: *balance }).collect()
     }
 
     #[test]
     fn shuffled_day_is_reordered() {
-        let day = rows(&[(-30, 100), (50, 130), (30, 80), (10, 110)]);
+        let day = sample_rows(&[(-30, 100), (50, 130), (30, 80), (10, 110)]);
         // 50 +30 = 80, +50 = 130, -30 = 100, +10 = 110
         assert_eq!(running_order(50, &day, 0), [2, 1, 0, 3]);
         assert_eq!(greedy_order(50, &day), [2, 1, 0, 3]);
@@ -159,16 +159,16 @@ mod tests {
 
     #[test]
     fn file_order_breaks_ties() {
-        let day = rows(&[(5, 5), (-5, 0), (5, 5), (-5, 0)]);
+        let day = sample_rows(&[(5, 5), (-5, 0), (5, 5), (-5, 0)]);
         assert_eq!(running_order(0, &day, 0), [0, 1, 2, 3]);
-        let swapped = rows(&[(-5, 0), (5, 5), (-5, 0), (5, 5)]);
+        let swapped = sample_rows(&[(-5, 0), (5, 5), (-5, 0), (5, 5)]);
         assert_eq!(running_order(0, &swapped, 0), [1, 0, 3, 2]);
     }
 
     #[test]
     fn fewest_breaks_come_before_fewest_roundings() {
         // Row 1 first gives one rounding difference and then a match; row 0 first gives one break.
-        let day = rows(&[(10, 109), (90, 99)]);
+        let day = sample_rows(&[(10, 109), (90, 99)]);
         assert_eq!(running_order(10, &day, 1), [1, 0]);
         assert_eq!(classify_difference(1, 1), BalanceMatch::Rounded);
         assert_eq!(classify_difference(-2, 1), BalanceMatch::Breaks);
@@ -210,7 +210,7 @@ mod tests {
     fn total_cost(mut balance_before: i128, day: &[PrintedRow], order: &[usize]) -> MismatchCounts {
         let mut sum = (0, 0);
         for index in order {
-            let step = cost(balance_before, day[*index], 1);
+            let step = count_mismatches(balance_before, day[*index], 1);
             sum = (sum.0 + step.0, sum.1 + step.1);
             balance_before = day[*index].balance;
         }

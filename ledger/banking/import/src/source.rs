@@ -9,15 +9,15 @@ use crate::columns::{AcceptedValues, AmountColumns, CellValue, ColumnIndexes};
 use crate::date::{date_text, read_date};
 use crate::error::ImportError;
 use crate::key::KEY_SEPARATOR;
-use crate::key::{KeyFormat, legacy};
+use crate::key::{KeyFormat, derive_legacy_keys};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
-use crate::row::{ImportRow, Side};
+use crate::row::{DirectionIndicator, ImportRow};
 use crate::summary_rows::{SummaryKind, summary_kind};
 use fen_payments::values::lenient_iban;
 use fen_tabular::{
-    AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, Table, TableConfig, TableError,
-    TableRow, canonical_name, is_scientific_notation, is_total_label, plain_number, strip_leading_zeros,
-    tidy,
+    AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, TableConfig, TableError,
+    TableReader, TableRow, canonical_name, is_scientific_notation, is_total_label, normalize_preserving_case,
+    parse_formatted_integer, strip_leading_zeros,
 };
 use fen_terms::Currency;
 use std::borrow::Cow;
@@ -51,7 +51,7 @@ pub(crate) struct ParsedRow {
 
 /// A reader of one file's rows.
 pub(crate) struct SourceFile<'m> {
-    table: Table<Box<dyn Read>>,
+    table: TableReader<Box<dyn Read>>,
     parser: RowParser<'m>,
     rows: u64,
     skipped: u64,
@@ -91,18 +91,18 @@ impl<'m> SourceFile<'m> {
     ) -> Result<Self, ImportError> {
         let file = File::open(path).map_err(|error| {
             ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
-                .help("check the path and the file's permissions")
+                .with_help("check the path and the file's permissions")
         })?;
-        let table = Table::open(wrap_reader(file), &table_config(mapping)).map_err(|error| {
+        let table = TableReader::open(wrap_reader(file), &table_config(mapping)).map_err(|error| {
             ImportError::rejected(format!("{}: {}", path.display(), error_message(&error)))
         })?;
         if mapping.file.header && table.header().is_empty() {
             return Err(ImportError::rejected(format!("{}: the file is empty", path.display()))
-                .help("save the file again, or download it from the bank again"));
+                .with_help("save the file again, or download it from the bank again"));
         }
-        let column_indices = ColumnIndexes::find(mapping, &table).map_err(|message| {
+        let column_indices = ColumnIndexes::resolve_columns(mapping, &table).map_err(|message| {
             ImportError::usage(format!("{}: {message}", path.display()))
-                .help(format!("the file's columns are {}", table.header().join(", ")))
+                .with_help(format!("the file's columns are {}", table.header().join(", ")))
         })?;
         let none = Vec::new();
         let sign = mapping.amount.as_ref().and_then(|amount| amount.sign.as_ref());
@@ -113,7 +113,7 @@ impl<'m> SourceFile<'m> {
             mapping,
             form: amount_format(mapping, signs),
             key: key_format(mapping, signs, &column_indices),
-            namespace: mapping.namespace(),
+            namespace: mapping.id_namespace(),
             column_indices,
             columns: table.header().to_vec(),
             credit: AcceptedValues::new(sign.map_or(&none, |sign| &sign.credit)),
@@ -226,7 +226,7 @@ impl RowParser<'_> {
             let message = format!("{} is in the future: check the year", date_text(day));
             return Err(self.column_error(self.column_indices.date, &message));
         }
-        let ledger = self.ledger(row)?;
+        let ledger = self.parse_ledger(row)?;
         let name = self.account_name(row);
         if name.is_empty() {
             return Err(self.account_error("no account is specified"));
@@ -238,7 +238,7 @@ impl RowParser<'_> {
             ImportedKind::Accounts => 0,
         };
         let form = AmountFormat { currency: Currency::from_number(ledger).map(Currency::code), ..self.form };
-        let (amount, side) = self.amount(row, &form)?;
+        let (amount, side) = self.parse_amount_and_side(row, &form)?;
         self.check_key(row)?;
         let parse_row = ImportRow {
             number,
@@ -251,16 +251,17 @@ impl RowParser<'_> {
             fee: self.parse_optional_amount(row, self.column_indices.fee, &form)?.unwrap_or_default(),
             balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
             contra: u32::try_from(contra).map_err(|_| "too many contra rules")?,
-            code: self.code(row)?,
+            code: self.resolve_code(row)?,
             user_data: (
                 self.parse_user_data(row, 0)?,
                 self.parse_user_data(row, 1)?,
                 self.parse_user_data(row, 2)?,
             ),
-            key: self.key.key(row, day),
+            key: self.key.build_key(row, day),
         };
         // Do this last, so that a title above the rows does not create an account.
-        let account = accounts.find_or_add(&tidy(name), ledger, || self.account_ids(name))?;
+        let account =
+            accounts.find_or_add(&normalize_preserving_case(name), ledger, || self.account_ids(name))?;
         Ok(ImportRow { account, ..parse_row })
     }
 
@@ -328,12 +329,12 @@ impl RowParser<'_> {
         !(date.chars().any(char::is_numeric) || is_null_marker(date) && is_complete && !is_total())
     }
 
-    fn ledger(&self, row: TableRow<'_>) -> Result<u32, String> {
+    fn parse_ledger(&self, row: TableRow<'_>) -> Result<u32, String> {
         let Some(index) = self.column_indices.ledger else {
             return Ok(self.mapping.ledger.number.unwrap_or_default());
         };
         let cell = row.cell(index);
-        let value = CellValue::of(cell, self.ledgers.iter().map(|(values, _)| values));
+        let value = CellValue::for_matching(cell, self.ledgers.iter().map(|(values, _)| values));
         let found = self.ledgers.iter().find(|(values, _)| values.contains(&value));
         found
             .map(|(_, number)| *number)
@@ -346,7 +347,7 @@ impl RowParser<'_> {
         if is_scientific_notation(name) {
             return invalid(TRUNCATED_MESSAGE);
         }
-        match (self.mapping.account.id, plain_number(name)) {
+        match (self.mapping.account.id, parse_formatted_integer(name)) {
             // In a numeric account, thousands separators and a zero after the decimal point are formatting
             // artefacts.
             (Some(AccountNaming::Number), numeric) => {
@@ -367,8 +368,10 @@ impl RowParser<'_> {
                 let derived = |name: &str| derive_account_id(self.namespace, name);
                 // An IBAN maps to the same account in payment files and everywhere else.
                 let iban = lenient_iban(name);
-                let current_id = iban.unwrap_or_else(|| derived(&tidy(name)));
-                let spellings = legacy(name).into_iter().chain([tidy(name).into_owned()]);
+                let current_id = iban.unwrap_or_else(|| derived(&normalize_preserving_case(name)));
+                let spellings = derive_legacy_keys(name)
+                    .into_iter()
+                    .chain([normalize_preserving_case(name).into_owned()]);
                 let spellings = spellings.chain(strip_leading_zeros(name).map(str::to_owned));
                 let spellings = spellings.chain(iban.into_iter().flat_map(|_| iban_spellings(name)));
                 let mut legacy_ids: Vec<u128> = spellings.map(|name| derived(&name)).collect();
@@ -379,7 +382,7 @@ impl RowParser<'_> {
         }
     }
 
-    fn code(&self, row: TableRow<'_>) -> Result<u16, String> {
+    fn resolve_code(&self, row: TableRow<'_>) -> Result<u16, String> {
         match (self.column_indices.code.first_match(row), self.mapping.records) {
             (Some(rule), ImportedKind::Transfers | ImportedKind::Accounts) => {
                 Ok(self.mapping.code[rule].number)
@@ -404,17 +407,23 @@ impl RowParser<'_> {
         index.map(|index| self.parse_amount(row, index, form)).transpose()
     }
 
-    fn amount(&self, row: TableRow<'_>, form: &AmountFormat) -> Result<(i128, Side), String> {
+    fn parse_amount_and_side(
+        &self,
+        row: TableRow<'_>,
+        form: &AmountFormat,
+    ) -> Result<(i128, DirectionIndicator), String> {
         match &self.column_indices.amount {
-            None => Ok((0, Side::Signed)),
-            Some(AmountColumns::Signed(column)) => Ok((self.parse_amount(row, *column, form)?, Side::Signed)),
+            None => Ok((0, DirectionIndicator::Signed)),
+            Some(AmountColumns::Signed(column)) => {
+                Ok((self.parse_amount(row, *column, form)?, DirectionIndicator::Signed))
+            }
             Some(AmountColumns::BySign(column, sign)) => {
                 let amount = self.parse_amount(row, *column, form)?;
                 let cell = row.cell(*sign);
-                let value = CellValue::of(cell, [&self.credit, &self.debit].into_iter());
+                let value = CellValue::for_matching(cell, [&self.credit, &self.debit].into_iter());
                 match (self.credit.contains(&value), self.debit.contains(&value)) {
-                    (true, _) => Ok((amount, Side::Credit)),
-                    (false, true) => Ok((amount, Side::Debit)),
+                    (true, _) => Ok((amount, DirectionIndicator::Credit)),
+                    (false, true) => Ok((amount, DirectionIndicator::Debit)),
                     (false, false) => Err(self.column_error(
                         *sign,
                         &format!("'{cell}' is in neither amount.sign.credit nor amount.sign.debit"),
@@ -428,8 +437,8 @@ impl RowParser<'_> {
                 ];
                 // Many banks fill the unused column with zero.
                 match amounts {
-                    [Some(amount), None | Some(0)] => Ok((amount, Side::Credit)),
-                    [None | Some(0), Some(amount)] => Ok((amount, Side::Debit)),
+                    [Some(amount), None | Some(0)] => Ok((amount, DirectionIndicator::Credit)),
+                    [None | Some(0), Some(amount)] => Ok((amount, DirectionIndicator::Debit)),
                     [Some(_), Some(_)] | [None, None] => Err(self.column_error(
                         *credit,
                         "exactly one of this column and the debit column must have an amount",
@@ -509,14 +518,14 @@ fn key_format(mapping: &Mapping, signs: Option<Separators>, column_indices: &Col
 
 /// Returns the number format of the mapping's amounts. `signs` are the separators detected in the file.
 pub(crate) fn amount_format(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
-    let Some(amount) = &mapping.amount else { return AmountFormat::of(0) };
+    let Some(amount) = &mapping.amount else { return AmountFormat::with_decimals(0) };
     let decimal = specified_decimal(mapping).or(signs.map(|signs| signs.decimal));
     let detected = signs.map(|signs| signs.thousands).filter(|_| specified_decimal(mapping).is_none());
     AmountFormat {
         decimal,
         thousands: amount.thousands.or(detected),
         marks: amount.marks,
-        ..AmountFormat::of(amount.decimals)
+        ..AmountFormat::with_decimals(amount.decimals)
     }
 }
 

@@ -8,7 +8,7 @@
 
 use crate::error::ImportError;
 use crate::key::RowKey;
-use crate::row::{ImportRow, Side};
+use crate::row::{DirectionIndicator, ImportRow};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::fs::File;
@@ -23,7 +23,7 @@ const ROWS_PER_RUN: usize = 1 << 17;
 const FIXED_FIELDS_BYTES: usize = 16 * 7 + 12;
 
 /// An external sorter of import rows. See the module documentation.
-pub(crate) struct Spool {
+pub(crate) struct RowSpool {
     run: Vec<ImportRow>,
     run_rows: usize,
     parent_dir: PathBuf,
@@ -31,7 +31,7 @@ pub(crate) struct Spool {
     files: Vec<PathBuf>,
 }
 
-impl Spool {
+impl RowSpool {
     /// Creates an empty spool that writes any temporary files to the given directory.
     pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
         let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
@@ -61,7 +61,7 @@ impl Spool {
             "{}: cannot write temporary files to sort the rows: {error}",
             self.parent_dir.display()
         ))
-        .help("free disk space there; nothing was posted")
+        .with_help("free disk space there; nothing was posted")
     }
 
     fn write_run(&mut self) -> io::Result<()> {
@@ -81,7 +81,7 @@ impl Spool {
     }
 
     /// Iterates over all rows, oldest day first and in file order within a day.
-    pub(crate) fn rows(&self) -> Result<SpooledRows<'_>, ImportError> {
+    pub(crate) fn sorted_rows(&self) -> Result<SpooledRows<'_>, ImportError> {
         let mut rows =
             SpooledRows { memory: self.run.iter(), runs: Vec::new(), next: BinaryHeap::new(), spool: self };
         for path in &self.files {
@@ -89,7 +89,7 @@ impl Spool {
             rows.runs.push(BufReader::with_capacity(1 << 16, file));
         }
         for run in 0..rows.runs.len() {
-            rows.refill(run)?;
+            rows.refill_from_run(run)?;
         }
         Ok(rows)
     }
@@ -100,12 +100,12 @@ fn sort_key(entry: &ImportRow) -> (u32, u64) {
     (entry.day, entry.number)
 }
 
-/// A merging iterator over the rows of a [`Spool`].
+/// A merging iterator over the rows of a [`RowSpool`].
 pub(crate) struct SpooledRows<'s> {
     memory: std::slice::Iter<'s, ImportRow>,
     runs: Vec<BufReader<File>>,
     next: BinaryHeap<Reverse<RunHead>>,
-    spool: &'s Spool,
+    spool: &'s RowSpool,
 }
 
 /// The first unconsumed row of a run.
@@ -141,11 +141,11 @@ impl SpooledRows<'_> {
             return Ok(self.memory.next().cloned());
         }
         let Some(Reverse(next)) = self.next.pop() else { return Ok(None) };
-        self.refill(next.run)?;
+        self.refill_from_run(next.run)?;
         Ok(Some(next.entry))
     }
 
-    fn refill(&mut self, run: usize) -> Result<(), ImportError> {
+    fn refill_from_run(&mut self, run: usize) -> Result<(), ImportError> {
         let entry = read(&mut self.runs[run]).map_err(|error| self.spool.temporary_file_error(&error))?;
         self.next.extend(entry.map(|entry| Reverse(RunHead { entry, run })));
         Ok(())
@@ -154,9 +154,9 @@ impl SpooledRows<'_> {
 
 fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
     let side = match entry.side {
-        Side::Signed => 0_u8,
-        Side::Credit => 1,
-        Side::Debit => 2,
+        DirectionIndicator::Signed => 0_u8,
+        DirectionIndicator::Credit => 1,
+        DirectionIndicator::Debit => 2,
     };
     let size = |text: &str| u32::try_from(text.len()).map_err(io::Error::other);
     let RowKey { text, raw: written, alternatives: others } = &entry.key;
@@ -194,37 +194,39 @@ fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
     file.read_exact(&mut head[1..])?;
     let mut rest = &head[..];
     let entry = ImportRow {
-        number: u64::from_le_bytes(take(&mut rest)?),
-        line: u64::from_le_bytes(take(&mut rest)?),
-        section: u32::from_le_bytes(take(&mut rest)?),
-        day: u32::from_le_bytes(take(&mut rest)?),
-        account: u32::from_le_bytes(take(&mut rest)?),
-        contra: u32::from_le_bytes(take(&mut rest)?),
-        code: u16::from_le_bytes(take(&mut rest)?),
-        side: Side::Signed,
+        number: u64::from_le_bytes(take_bytes(&mut rest)?),
+        line: u64::from_le_bytes(take_bytes(&mut rest)?),
+        section: u32::from_le_bytes(take_bytes(&mut rest)?),
+        day: u32::from_le_bytes(take_bytes(&mut rest)?),
+        account: u32::from_le_bytes(take_bytes(&mut rest)?),
+        contra: u32::from_le_bytes(take_bytes(&mut rest)?),
+        code: u16::from_le_bytes(take_bytes(&mut rest)?),
+        side: DirectionIndicator::Signed,
         balance: None,
         amount: 0,
         fee: 0,
         user_data: (0, 0, 0),
         key: "".into(),
     };
-    let [side, has_balance] = take(&mut rest)?;
-    let (amount, fee) = (i128::from_le_bytes(take(&mut rest)?), i128::from_le_bytes(take(&mut rest)?));
-    let balance = i128::from_le_bytes(take(&mut rest)?);
+    let [side, has_balance] = take_bytes(&mut rest)?;
+    let (amount, fee) =
+        (i128::from_le_bytes(take_bytes(&mut rest)?), i128::from_le_bytes(take_bytes(&mut rest)?));
+    let balance = i128::from_le_bytes(take_bytes(&mut rest)?);
     let user_data = (
-        u128::from_le_bytes(take(&mut rest)?),
-        u64::from_le_bytes(take(&mut rest)?),
-        u32::from_le_bytes(take(&mut rest)?),
+        u128::from_le_bytes(take_bytes(&mut rest)?),
+        u64::from_le_bytes(take_bytes(&mut rest)?),
+        u32::from_le_bytes(take_bytes(&mut rest)?),
     );
-    let (text, written) = (u32::from_le_bytes(take(&mut rest)?), u32::from_le_bytes(take(&mut rest)?));
-    let others = u32::from_le_bytes(take(&mut rest)?);
+    let (text, written) =
+        (u32::from_le_bytes(take_bytes(&mut rest)?), u32::from_le_bytes(take_bytes(&mut rest)?));
+    let others = u32::from_le_bytes(take_bytes(&mut rest)?);
     let text = read_text(file, text)?;
     let written = if written > 0 { Some(read_text(file, written)?) } else { None };
     let others = read_text(file, others)?;
     let side = match side {
-        1 => Side::Credit,
-        2 => Side::Debit,
-        _ => Side::Signed,
+        1 => DirectionIndicator::Credit,
+        2 => DirectionIndicator::Debit,
+        _ => DirectionIndicator::Signed,
     };
     let balance = (has_balance == 1).then_some(balance);
     Ok(Some(ImportRow {
@@ -244,7 +246,7 @@ fn read_text(file: &mut impl Read, length: u32) -> io::Result<Box<str>> {
     Ok(text.into())
 }
 
-fn take<const N: usize>(bytes: &mut &[u8]) -> io::Result<[u8; N]> {
+fn take_bytes<const N: usize>(bytes: &mut &[u8]) -> io::Result<[u8; N]> {
     let (taken, rest) = bytes.split_first_chunk().ok_or(io::ErrorKind::UnexpectedEof)?;
     *bytes = rest;
     Ok(*taken)
@@ -254,7 +256,7 @@ fn take<const N: usize>(bytes: &mut &[u8]) -> io::Result<[u8; N]> {
 mod tests {
     use super::*;
 
-    fn entry(number: u64, day: u32) -> ImportRow {
+    fn sample_row(number: u64, day: u32) -> ImportRow {
         ImportRow {
             number,
             line: number + 1,
@@ -262,7 +264,7 @@ mod tests {
             day,
             account: 7,
             amount: -i128::from(number),
-            side: Side::Debit,
+            side: DirectionIndicator::Debit,
             fee: 3,
             balance: number.is_multiple_of(2).then_some(-5),
             contra: 2,
@@ -281,9 +283,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let days = [3, 1, 2, 1, 3, 2, 2, 1, 5, 4, 1];
         let mut expected: Vec<ImportRow> =
-            days.into_iter().zip(1..).map(|(day, number)| entry(number, day)).collect();
+            days.into_iter().zip(1..).map(|(day, number)| sample_row(number, day)).collect();
         for run_rows in [1, 2, 3, 100] {
-            let mut spool = Spool { run_rows, ..Spool::new(Some(directory.path())) };
+            let mut spool = RowSpool { run_rows, ..RowSpool::new(Some(directory.path())) };
             expected.sort_by_key(|entry| entry.number);
             for entry in &expected {
                 spool.push(entry.clone()).unwrap();
@@ -291,7 +293,7 @@ mod tests {
             spool.finish().unwrap();
             expected.sort_by_key(sort_key);
             for _ in 0..2 {
-                let mut rows = spool.rows().unwrap();
+                let mut rows = spool.sorted_rows().unwrap();
                 let read: Vec<ImportRow> = std::iter::from_fn(|| rows.next().unwrap()).collect();
                 assert_eq!(read, expected);
             }

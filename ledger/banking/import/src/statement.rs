@@ -2,7 +2,7 @@
 //! statement entries.
 
 use crate::balance_rule::BalanceRule;
-use crate::check::check;
+use crate::check::check_files;
 use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::key::KEY_SEPARATOR;
@@ -13,7 +13,7 @@ use fen_terms::{Currency, Day};
 use std::path::Path;
 
 /// Returns the statements in a file, one for each account that it names.
-pub fn statements(
+pub fn read_statements(
     file: &Path,
     map: &Path,
     progress: &ImportProgress,
@@ -21,8 +21,8 @@ pub fn statements(
     let text = read_mapping(map)?;
     let mapping = Mapping::read(map, &text)?;
     let rule = BalanceRule::from_mapping(&mapping)?;
-    let checked = check(&[file.to_owned()], &mapping, &text, None, progress)?;
-    rule.check(&mapping, &checked)?;
+    let checked = check_files(&[file.to_owned()], &mapping, &text, None, progress)?;
+    rule.check_for_misread_rows(&mapping, &checked)?;
     let empty_statement = |account: &super::accounts::NamedAccount| BankStatement {
         account: account.name.to_string(),
         currency: Currency::from_number(account.ledger),
@@ -30,7 +30,7 @@ pub fn statements(
     };
     let mut statements: Vec<BankStatement> = checked.accounts.iter().map(empty_statement).collect();
     let (mut days, mut balance_checker) =
-        (RowsByDay::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
+        (RowsByDay::new(&checked.spool, checked.convention)?, rule.build_checker(&mapping));
     loop {
         let day = days.next_day()?;
         if day.is_empty() {

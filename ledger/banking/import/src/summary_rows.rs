@@ -6,7 +6,7 @@
 //! balance, or the amount equals the sum of the other rows.
 
 use crate::report::SkippedLine;
-use crate::row::{ImportRow, Side};
+use crate::row::{DirectionIndicator, ImportRow};
 use fen_tabular::is_total_label;
 
 /// Maximum number of candidate rows held back until the whole file is read. Any further ones are treated as
@@ -138,7 +138,7 @@ impl SummaryDetector {
     /// Adds an ordinary row to the totals.
     pub(crate) fn record_debit_sign(&mut self, entry: &ImportRow) {
         self.count += 1;
-        let is_debit = entry.side == Side::Debit || entry.amount < 0;
+        let is_debit = entry.side == DirectionIndicator::Debit || entry.amount < 0;
         let sum = if is_debit { &mut self.debits } else { &mut self.credits };
         *sum = sum.saturating_add(entry.amount.saturating_abs());
     }
@@ -185,7 +185,7 @@ impl SummaryDetector {
 mod tests {
     use super::*;
 
-    fn row(line: u64, amount: i128) -> ImportRow {
+    fn sample_row(line: u64, amount: i128) -> ImportRow {
         ImportRow {
             number: line,
             line,
@@ -193,7 +193,7 @@ mod tests {
             day: 1,
             account: 0,
             amount,
-            side: Side::Signed,
+            side: DirectionIndicator::Signed,
             fee: 0,
             balance: None,
             contra: 0,
@@ -208,8 +208,10 @@ mod tests {
         let mut sums = SummaryDetector::default();
         for ((name, amount), line) in rows.iter().zip(1..) {
             match summary_kind(name) {
-                Some(kind) => assert_eq!(sums.hold_back(kind, row(line, *amount), String::new()), None),
-                None => sums.record_debit_sign(&row(line, *amount)),
+                Some(kind) => {
+                    assert_eq!(sums.hold_back(kind, sample_row(line, *amount), String::new()), None)
+                }
+                None => sums.record_debit_sign(&sample_row(line, *amount)),
             }
         }
         sums.finish().1.iter().map(|(_, row)| row.line).collect()

@@ -71,7 +71,7 @@ impl ImportTarget {
 
     /// Returns the digest of the whole ledger. A cluster has none across shards; `fen verify --endpoint`
     /// prints one per shard.
-    pub(crate) fn digest(&self) -> Result<Option<String>, ImportError> {
+    pub(crate) fn ledger_digest_hex(&self) -> Result<Option<String>, ImportError> {
         Ok(self.digest_of_all()?.map(|digest| HEXLOWER.encode(&digest)))
     }
 }

@@ -45,30 +45,30 @@ impl TimestampGenerator {
         }
     }
 
-    fn midnight(&self) -> u64 {
+    fn day_start_ns(&self) -> u64 {
         u64::from(self.day) * NANOSECONDS_PER_DAY
     }
 
     /// Returns the timestamp of the day's next account, based on the file alone.
-    pub(crate) fn next_account(&mut self) -> Timestamp {
+    pub(crate) fn next_account_timestamp(&mut self) -> Timestamp {
         self.accounts += 1;
-        Timestamp::new(self.midnight() + self.accounts - 1)
+        Timestamp::new(self.day_start_ns() + self.accounts - 1)
     }
 
     /// Returns the timestamp of the day's next row, based on the file alone.
     pub(crate) fn next_transfer(&mut self) -> Timestamp {
         self.transfers += 1;
-        Timestamp::new(self.midnight() + NANOSECONDS_PER_SECOND + self.transfers - 1)
+        Timestamp::new(self.day_start_ns() + NANOSECONDS_PER_SECOND + self.transfers - 1)
     }
 }
 
 /// Returns the timestamp immediately after `timestamp`.
-pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
+pub(crate) fn timestamp_after(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 
 /// Returns the calendar day of a timestamp, in days since 1970-01-01.
-fn day_of(timestamp: Timestamp) -> u64 {
+fn days_since_epoch(timestamp: Timestamp) -> u64 {
     timestamp.get() / NANOSECONDS_PER_DAY
 }
 
@@ -116,7 +116,7 @@ impl DayField {
             Self::None => 0,
         };
         if stored_day == 0 {
-            day_of(transfer.timestamp) == u64::from(day)
+            days_since_epoch(transfer.timestamp) == u64::from(day)
         } else {
             stored_day == u128::from(day)
         }
@@ -143,11 +143,11 @@ mod tests {
     fn timestamps_derive_from_day_and_position() {
         let mut timestamps = TimestampGenerator::new(BookedUntil::default());
         timestamps.set_day(2);
-        assert_eq!(timestamps.next_account().get(), 2 * NANOSECONDS_PER_DAY);
+        assert_eq!(timestamps.next_account_timestamp().get(), 2 * NANOSECONDS_PER_DAY);
         assert_eq!(timestamps.next_transfer().get(), 2 * NANOSECONDS_PER_DAY + NANOSECONDS_PER_SECOND);
         timestamps.set_day(2);
-        assert_eq!(timestamps.next_account().get(), 2 * NANOSECONDS_PER_DAY + 1);
+        assert_eq!(timestamps.next_account_timestamp().get(), 2 * NANOSECONDS_PER_DAY + 1);
         timestamps.set_day(3);
-        assert_eq!(timestamps.next_account().get(), 3 * NANOSECONDS_PER_DAY);
+        assert_eq!(timestamps.next_account_timestamp().get(), 3 * NANOSECONDS_PER_DAY);
     }
 }

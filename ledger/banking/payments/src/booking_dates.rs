@@ -66,7 +66,7 @@ pub struct LateArrival {
 
 impl LateArrival {
     /// Returns the arrival of a submitted file, unless all its due items can be executed at once.
-    pub(crate) fn of(rules: &PaymentFileRules, submission: &Submission<'_>) -> Option<Self> {
+    pub(crate) fn from_submission(rules: &PaymentFileRules, submission: &Submission<'_>) -> Option<Self> {
         let executes_from = rules.earliest_business_day(submission.today, submission.now);
         (executes_from > submission.today).then_some(Self { received_on: submission.today, executes_from })
     }
@@ -106,7 +106,7 @@ impl FileInspection {
         let today = self.starts_on.unwrap_or(submission.today);
         let earliest =
             self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
-        let holidays = rules.holidays().unwrap_or_default();
+        let holidays = rules.holiday_calendar().unwrap_or_default();
         let mut moved_items = Vec::new();
         for (&requested_on, &[transfers, loans]) in &self.checked.days {
             let rolled = holidays.rolled(requested_on);

@@ -6,10 +6,10 @@
 
 use crate::duplicates::DuplicateDetector;
 use crate::item::{
-    AMOUNT_DUE_SENTINEL, ControlSum, FileElement, FileHeader, Item, ItemOperation, ItemSource, PaymentBlock,
-    PaymentFileFormat,
+    AMOUNT_DUE_SENTINEL, ControlSum, FileElement, FileHeader, ItemOperation, ItemSource, PaymentBlock,
+    PaymentFileFormat, PaymentItem,
 };
-use crate::item_hash::{full_hash, hash};
+use crate::item_hash::{full_hash, hash_id};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::values::{currency_code, format_money};
 use fen_book::payment_files::Acceptance;
@@ -75,7 +75,7 @@ impl CheckedFile {
     }
 
     /// Returns the total of each currency in major units, with the currency's code.
-    pub fn totals(&self) -> impl Iterator<Item = (String, &'static str)> {
+    pub fn formatted_totals(&self) -> impl Iterator<Item = (String, &'static str)> {
         self.currency_sums
             .iter()
             .map(|(ledger, minor)| (format_money(*minor, *ledger), currency_code(*ledger)))
@@ -133,7 +133,7 @@ struct FileValidator {
 }
 
 impl FileValidator {
-    fn validate_item(&mut self, item: &Item) -> Result<(), FileError> {
+    fn validate_item(&mut self, item: &PaymentItem) -> Result<(), FileError> {
         self.items += 1;
         self.block_items += 1;
         if self.items > FILE_ITEMS_MAX {
@@ -143,7 +143,7 @@ impl FileValidator {
         if let Some(name) = item.id_in_file() {
             let full_key_hash = full_hash(name, item, &self.block.id);
             let pushed =
-                self.id_hashes.push(hash(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));
+                self.id_hashes.push(hash_id(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));
             pushed.map_err(|error| sort_error(&error))?;
         }
         if let Some(error) = &item.error {
@@ -157,7 +157,8 @@ impl FileValidator {
         self.action_counts[index] += 1;
         self.requests_amount_due |= item.amount == AMOUNT_DUE_SENTINEL;
         let sum = item.control_sum();
-        let overflow = || FileError::of(Reason::AmountInvalid, "", "the sum of the items is too large");
+        let overflow =
+            || FileError::with_reason(Reason::AmountInvalid, "", "the sum of the items is too large");
         self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
         self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
         self.minor = self.minor.checked_add(item.specified_amount()).ok_or_else(overflow)?;
@@ -196,19 +197,19 @@ impl FileValidator {
         let location = format!("block '{}'", self.block.id);
         let verified =
             verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
-        verified.map_err(|error| self.with_cause(error))?;
+        verified.map_err(|error| self.with_likely_cause(error))?;
         (self.block_items, self.block_sum) = (0, ControlSum::default());
         Ok(())
     }
 
     /// Adds the likely cause to a control sum mismatch, which is usually an amount that cannot be parsed.
-    fn with_cause(&self, error: FileError) -> FileError {
+    fn with_likely_cause(&self, error: FileError) -> FileError {
         let invalid_amount = self.listed_errors.iter().find(|(_, _, error)| {
             [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
         });
         match invalid_amount {
             Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => {
-                error.with_help(LocalizableMessage::nested(
+                error.with_help(LocalizableMessage::with_nested_arguments(
                     "error-no-item-was-executed",
                     [
                         ("item", position.to_string().into()),
@@ -227,10 +228,13 @@ impl FileValidator {
         }
         let verified =
             verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
-        verified.map_err(|error| self.with_cause(error))?;
-        let shared_ids = self.id_hashes.duplicates().map_err(|error| sort_error(&error))?;
-        let duplicates =
-            if shared_ids.is_empty() { Ok(HashSet::new()) } else { self.full_key_hashes.duplicates() };
+        verified.map_err(|error| self.with_likely_cause(error))?;
+        let shared_ids = self.id_hashes.into_duplicate_hashes().map_err(|error| sort_error(&error))?;
+        let duplicates = if shared_ids.is_empty() {
+            Ok(HashSet::new())
+        } else {
+            self.full_key_hashes.into_duplicate_hashes()
+        };
         let duplicates = duplicates.map_err(|error| sort_error(&error))?;
         let ledger = self.ledger.unwrap_or(0);
         Ok(CheckedFile {
@@ -258,7 +262,7 @@ impl FileValidator {
 
 /// Converts an error from sorting the ids of a large file on disk.
 fn sort_error(error: &io::Error) -> FileError {
-    FileError::of(Reason::Narrative, "", format!("cannot write to the temporary directory: {error}"))
+    FileError::with_reason(Reason::Narrative, "", format!("cannot write to the temporary directory: {error}"))
 }
 
 /// Checks that the declared item count and control sum match the actual values.
@@ -271,12 +275,12 @@ fn verify_totals(
         && declared != actual
     {
         let message = message!("error-nboftxs-is-but-item-count-is", declared, actual);
-        return Err(FileError::of(Reason::CountWrong, location, message));
+        return Err(FileError::with_reason(Reason::CountWrong, location, message));
     }
     if let (Some(declared), actual) = sum
         && declared != actual
     {
-        return Err(FileError::of(
+        return Err(FileError::with_reason(
             Reason::ControlSumWrong,
             location,
             message!("error-ctrlsum-is-but-items-sum-to", declared, actual),

@@ -15,15 +15,16 @@ mod column;
 
 pub(crate) use column::unwrap_formula_cell;
 
-use crate::item::{ControlSum, FileElement, Item, ItemSource, PaymentBlock, PaymentFileFormat};
+use crate::item::{ControlSum, FileElement, ItemSource, PaymentBlock, PaymentFileFormat, PaymentItem};
 use crate::reason::{FileError, ItemError, Reason};
-use crate::rows::{self, FIELDS, FieldRow};
+use crate::rows::{self, FieldRow, ITEM_FIELDS};
 use crate::rules::PaymentFileRules;
 use crate::values::{AmountSeparators, excerpt};
 use column::ColumnHints;
 use fen_messages::{LocalizableMessage, message};
 use fen_tabular::{
-    EncodingError, SeparatorDetector, Table, TableConfig, TableError, TextEncoding, is_total_label, same_name,
+    EncodingError, SeparatorDetector, TableConfig, TableError, TableReader, TextEncoding, is_total_label,
+    same_name,
 };
 use std::collections::VecDeque;
 use std::io::Read;
@@ -43,20 +44,20 @@ enum CsvNext {
 }
 
 /// The line on which a row starts, and its cell for each field.
-type Cells = (u64, [String; FIELDS.len()]);
+type NumberedRow = (u64, [String; ITEM_FIELDS.len()]);
 
 /// A reader of CSV payment files. See the module documentation.
 pub struct CsvFile<'a, R> {
-    table: Table<R>,
+    table: TableReader<R>,
     rules: &'a PaymentFileRules,
     /// The column index of each field.
-    columns: [Option<usize>; FIELDS.len()],
+    columns: [Option<usize>; ITEM_FIELDS.len()],
     /// The default values for empty cells.
     defaults: FieldRow<'a>,
     separators: AmountSeparators,
     column_hints: ColumnHints,
     /// Rows that were read ahead.
-    lookahead: VecDeque<Cells>,
+    lookahead: VecDeque<NumberedRow>,
     /// The sum of the rows so far.
     sum: ControlSum,
     next: CsvNext,
@@ -70,7 +71,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
     /// needs.
     pub fn open(file: R, rules: &'a PaymentFileRules) -> Result<Self, FileError> {
         let byte = |character: char| u8::try_from(character).unwrap_or(b',');
-        let names = FIELDS.iter().flat_map(|field| [(*field).to_owned(), field.replace('_', " ")]);
+        let names = ITEM_FIELDS.iter().flat_map(|field| [(*field).to_owned(), field.replace('_', " ")]);
         let table_format = TableConfig {
             encoding: rules.encoding(),
             // A comma is the default in the rules, so in that case the delimiter is detected from the file.
@@ -80,15 +81,15 @@ impl<'a, R: Read> CsvFile<'a, R> {
             row_bytes_max: ROW_BYTES_MAX,
             ..TableConfig::default()
         };
-        let table = Table::open(file, &table_format).map_err(|error| file_error(&error))?;
+        let table = TableReader::open(file, &table_format).map_err(|error| file_error(&error))?;
         let columns = map_fields_to_columns(table.header(), table.header_line().max(1), rules)?;
         let mut file = Self {
             table,
             rules,
             columns,
-            defaults: rows::defaults(rules),
+            defaults: rows::default_field_values(rules),
             separators: rules.csv.separators(),
-            column_hints: ColumnHints::with_order(rules.csv.dates),
+            column_hints: ColumnHints::with_date_order(rules.csv.dates),
             lookahead: VecDeque::new(),
             sum: ControlSum::default(),
             next: CsvNext::Head,
@@ -100,13 +101,13 @@ impl<'a, R: Read> CsvFile<'a, R> {
     /// Infers from the first rows the settings that the rules omit. For example, next to `12,50`, `1.250` is
     /// more than a thousand.
     fn look_ahead(&mut self) -> Result<(), FileError> {
-        let amount = FIELDS.iter().position(|field| *field == "amount").unwrap_or_default();
+        let amount = ITEM_FIELDS.iter().position(|field| *field == "amount").unwrap_or_default();
         let mut seen = SeparatorDetector::default();
         while self.lookahead.len() < LOOKAHEAD_ROWS
             && let Some(cells) = self.read()?
         {
             seen.observe(unwrap_formula_cell(&cells.1[amount]));
-            self.column_hints.observe(&cells.1);
+            self.column_hints.observe_row(&cells.1);
             self.lookahead.push_back(cells);
         }
         // If some amounts use a point and others a comma, each is parsed separately and ambiguous ones are
@@ -120,7 +121,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         Ok(())
     }
 
-    fn read(&mut self) -> Result<Option<Cells>, FileError> {
+    fn read(&mut self) -> Result<Option<NumberedRow>, FileError> {
         let Some(row) = self.table.next_row().map_err(|error| file_error(&error))? else { return Ok(None) };
         let cell = |column_hints: Option<usize>| {
             column_hints.map_or("", |column_hints| row.cell(column_hints)).to_owned()
@@ -128,7 +129,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         Ok(Some((row.line(), self.columns.map(cell))))
     }
 
-    fn row(&mut self) -> Result<Option<FileElement>, FileError> {
+    fn read_next_row(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
             let cells = match self.lookahead.pop_front() {
                 Some(cells) => Some(cells),
@@ -136,7 +137,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             };
             let Some((line, cells)) = cells else { return Ok(None) };
             let mut row = self.defaults;
-            for ((value, cell), field) in row.iter_mut().zip(&cells).zip(FIELDS) {
+            for ((value, cell), field) in row.iter_mut().zip(&cells).zip(ITEM_FIELDS) {
                 if !cell.is_empty() {
                     // The id is used verbatim, because it identifies the payment permanently.
                     *value = if field == "id" { cell } else { unwrap_formula_cell(cell) };
@@ -162,7 +163,12 @@ impl<'a, R: Read> CsvFile<'a, R> {
     }
 
     /// Returns whether a row holds the sum of the preceding rows rather than a payment.
-    fn is_total(&self, cells: &[String; FIELDS.len()], item: &Item, line: u64) -> Result<bool, FileError> {
+    fn is_total(
+        &self,
+        cells: &[String; ITEM_FIELDS.len()],
+        item: &PaymentItem,
+        line: u64,
+    ) -> Result<bool, FileError> {
         let [id, _, _, loan_id, product_id, debit, credit, amount, ..] = cells;
         if [loan_id, product_id, debit, credit].into_iter().any(|cell| !cell.is_empty()) {
             return Ok(false);
@@ -177,7 +183,11 @@ impl<'a, R: Read> CsvFile<'a, R> {
         }
         if is_labelled_total && !amount.is_empty() {
             let message = format!("the total is {}, but the rows above sum to {}", excerpt(amount), self.sum);
-            return Err(FileError::of(Reason::ControlSumWrong, message!("error-line", line), message));
+            return Err(FileError::with_reason(
+                Reason::ControlSumWrong,
+                message!("error-line", line),
+                message,
+            ));
         }
         Ok(is_labelled_total)
     }
@@ -194,7 +204,7 @@ impl<R: Read> ItemSource for CsvFile<'_, R> {
                 self.next = CsvNext::Rows;
                 Ok(Some(FileElement::Block(Box::<PaymentBlock>::default())))
             }
-            CsvNext::Rows => self.row(),
+            CsvNext::Rows => self.read_next_row(),
         }
     }
 
@@ -276,14 +286,14 @@ const COLUMN_SYNONYMS: [(&str, &[&str]); 6] = [
 /// initial rules.
 fn unmapped_header_error(
     header: &[String],
-    columns: &[Option<usize>; FIELDS.len()],
+    columns: &[Option<usize>; ITEM_FIELDS.len()],
     unknown: &[&str],
     line: u64,
     rules: &PaymentFileRules,
 ) -> FileError {
     let is_missing = |field: &&&str| {
-        let index = FIELDS.iter().position(|known| known == *field).unwrap_or_default();
-        columns[index].is_none() && rules.default_of(field).is_empty()
+        let index = ITEM_FIELDS.iter().position(|known| known == *field).unwrap_or_default();
+        columns[index].is_none() && rules.field_default(field).is_empty()
     };
     let has_loans = columns[3].is_some() || columns[4].is_some();
     let needed = ["id", "act", "debit_account", "credit_account", "amount", "currency"];
@@ -364,8 +374,8 @@ fn map_fields_to_columns(
     header: &[String],
     line: u64,
     rules: &PaymentFileRules,
-) -> Result<[Option<usize>; FIELDS.len()], FileError> {
-    let mut columns = [None; FIELDS.len()];
+) -> Result<[Option<usize>; ITEM_FIELDS.len()], FileError> {
+    let mut columns = [None; ITEM_FIELDS.len()];
     let mut unknown: Vec<&str> = Vec::new();
     for (index, name) in header.iter().enumerate() {
         let mapped = |exact: bool| {
@@ -385,7 +395,7 @@ fn map_fields_to_columns(
         if columns[field].replace(index).is_some() {
             return Err(FileError::malformed(
                 message!("error-line", line),
-                message!("error-column-appears-twice", column = FIELDS[field]),
+                message!("error-column-appears-twice", column = ITEM_FIELDS[field]),
             )
             .with_help(
                 "remove one of the two columns, or rename it and list the new name under csv.ignore \
@@ -395,9 +405,9 @@ fn map_fields_to_columns(
     }
     let is_missing = |(needed, field): (usize, &&str)| {
         let is_needed = ["id", "act", "amount", "currency"].contains(field);
-        is_needed && columns[needed].is_none() && rules.default_of(field).is_empty()
+        is_needed && columns[needed].is_none() && rules.field_default(field).is_empty()
     };
-    if !unknown.is_empty() || FIELDS.iter().enumerate().any(is_missing) {
+    if !unknown.is_empty() || ITEM_FIELDS.iter().enumerate().any(is_missing) {
         return Err(unmapped_header_error(header, &columns, &unknown, line, rules));
     }
     Ok(columns)

@@ -41,10 +41,10 @@ impl DuplicateDetector {
     }
 
     /// Returns the hashes that were pushed more than once.
-    pub(crate) fn duplicates(mut self) -> io::Result<HashSet<u64>> {
+    pub(crate) fn into_duplicate_hashes(mut self) -> io::Result<HashSet<u64>> {
         self.run.sort_unstable();
         let in_file =
-            self.file.iter().flat_map(|file| (0..self.runs).map(move |run| SortedRun::of(file, run)));
+            self.file.iter().flat_map(|file| (0..self.runs).map(move |run| SortedRun::from_file(file, run)));
         let mut runs: Vec<SortedRun<'_>> = in_file.collect();
         runs.push(SortedRun { file: None, block: self.run, next: 0, offset: 0, end: 0 });
         let mut heap = BinaryHeap::new();
@@ -74,7 +74,7 @@ struct SortedRun<'a> {
 }
 
 impl<'a> SortedRun<'a> {
-    fn of(file: &'a File, run: u64) -> Self {
+    fn from_file(file: &'a File, run: u64) -> Self {
         let bytes = HASHES_PER_RUN as u64 * 8;
         Self { file: Some(file), block: Vec::new(), next: 0, offset: run * bytes, end: (run + 1) * bytes }
     }
@@ -117,7 +117,7 @@ mod tests {
                 hashes.push(*hash).unwrap();
                 hashes.push(*hash).unwrap();
             }
-            assert_eq!(hashes.duplicates().unwrap(), repeated, "{count}");
+            assert_eq!(hashes.into_duplicate_hashes().unwrap(), repeated, "{count}");
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::file_store::{FileStore, FileStoreError, StoredFile, has_outcomes, io_error_at};
 use crate::item_outcomes::OutcomeFile;
-use crate::outcome::{ItemStatus, Outcome};
+use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::payment_index::{IndexRunReader, build, open_index_runs};
 use crate::reason::{FileError, Reason};
 use fen_book::payment_files::{BatchEntry, BatchState};
@@ -12,14 +12,17 @@ use std::io::Read;
 impl FileStore {
     /// Returns the outcomes of the items of a file stored here, or `None` if the file was processed from
     /// another location.
-    pub(crate) fn outcomes(&self, entry: &BatchEntry) -> Result<Option<OutcomeFile>, FileStoreError> {
+    pub(crate) fn open_local_outcomes(
+        &self,
+        entry: &BatchEntry,
+    ) -> Result<Option<OutcomeFile>, FileStoreError> {
         let directory = self.directory_of(entry.file.key, &entry.file.content);
         let is_known = entry.state != BatchState::Done || has_outcomes(&directory, entry)?;
-        if is_known { self.find(entry)?.open_outcomes().map(Some) } else { Ok(None) }
+        if is_known { self.open_entry(entry)?.open_outcomes().map(Some) } else { Ok(None) }
     }
 
     /// Returns the index of a file's payments, and builds it if it is missing.
-    pub(crate) fn index(
+    pub(crate) fn open_or_build_index(
         &self,
         entry: &BatchEntry,
     ) -> Result<IndexRunReader<impl Read + use<>>, FileStoreError> {
@@ -27,7 +30,7 @@ impl FileStore {
         if let Some(runs) = open_index_runs(&directory) {
             return Ok(runs);
         }
-        self.find(entry)?.build_index()?;
+        self.open_entry(entry)?.build_index()?;
         let unreadable_index = || {
             FileError::malformed(directory.display().to_string(), "the index of its payments cannot be read")
         };
@@ -61,13 +64,13 @@ impl StoredFile {
     /// Returns an error if the outcomes cannot be written.
     pub fn reject_duplicates(&self, positions: &[u64]) -> Result<(), FileStoreError> {
         let (mut spool, path) = (self.open_outcomes()?, self.directory.join("outcomes"));
-        let outcome = Outcome::rejected(Reason::Duplicate);
+        let outcome = ItemOutcome::rejected(Reason::Duplicate);
         let mut updates = Vec::new();
         for position in positions {
             if !spool.get(*position).map_err(io_error_at(&path))?.is_final() {
                 updates.push((*position, outcome));
             }
         }
-        spool.put(&updates).and_then(|()| spool.sync()).map_err(io_error_at(&path))
+        spool.write_outcomes(&updates).and_then(|()| spool.sync()).map_err(io_error_at(&path))
     }
 }

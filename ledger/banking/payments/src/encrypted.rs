@@ -144,7 +144,7 @@ impl Write for PaymentFilePart {
 }
 
 /// Atomically rewrites a part under the newest key, with a range of bytes overwritten by zeros.
-fn rewrite(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Result<()> {
+fn rewrite_with_zeroed_range(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Result<()> {
     let temp_path = path.with_extension("draft");
     let mut reader = read(path)?;
     let mut writer = EncryptedWriter::new(BufWriter::new(File::create(&temp_path)?), keys)?;
@@ -158,13 +158,13 @@ fn rewrite(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Resu
 }
 
 /// Overwrites a range of bytes in a part so that they can no longer be read.
-pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
+pub(crate) fn erase_range(path: &Path, offset: u64, size: u64) -> io::Result<()> {
     use std::os::unix::fs::FileExt as _;
     let file = File::options().read(true).write(true).open(path)?;
     if fen_encryption::chunked::is_encrypted(&file)? {
         let keys = load_keys(root_directory(path), false)?;
         let keys = keys.ok_or_else(|| io::Error::other("the file is encrypted, but no key is configured"))?;
-        return rewrite(path, keys, (offset, size));
+        return rewrite_with_zeroed_range(path, keys, (offset, size));
     }
     file.write_all_at(&vec![0; usize::try_from(size).map_err(io::Error::other)?], offset)?;
     file.sync_all()
@@ -198,7 +198,7 @@ pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
         for part in parts {
             has_parts = true;
             if !open(&part)?.is_under_newest_key()? {
-                rewrite(&part, keys.clone(), (0, 0))?;
+                rewrite_with_zeroed_range(&part, keys.clone(), (0, 0))?;
                 was_rewritten = true;
             }
         }

@@ -54,11 +54,12 @@ impl<S: ItemSource, W: Write> ItemSource for ExtractWriter<S, W> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let record = self.source.next_element()?;
         if let Some(record) = &record {
-            let write_error = |error: std::io::Error| FileError::of(Reason::Narrative, "", error.to_string());
+            let write_error =
+                |error: std::io::Error| FileError::with_reason(Reason::Narrative, "", error.to_string());
             self.texts.append(record, self.source.format()).map_err(write_error)?;
         }
         if !self.write_failed {
-            FrameWriter(&mut self.frame).record(record.as_ref(), self.source.format());
+            FrameWriter(&mut self.frame).write_record(record.as_ref(), self.source.format());
             if record.is_none() || self.frame.len() >= FRAME_BYTES {
                 self.flush_frame();
             }
@@ -127,7 +128,7 @@ impl<'a, R: Read> ExtractReader<'a, R> {
             self.offset = 0;
         }
         let mut rest = FrameReader(self.frame.get(self.offset..)?);
-        let record = rest.record(&mut self.format)?;
+        let record = rest.read_record(&mut self.format)?;
         self.offset = self.frame.len() - rest.0.len();
         Some(record)
     }
@@ -165,7 +166,7 @@ mod tests {
     use crate::open::open;
     use crate::rules::PaymentFileRules;
 
-    const FILE: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
+    const SAMPLE_CSV: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
                         a,transfer,1,2,,10.50,CNY,,,,\n\
                         b,disburse,,0xffffffffffffffffffffffffffffffff,7,1.00,JPY,2026-03-02,12,0.05,2026-04-01\n\
                         c,repay,3,,7,due,CNY,1969-12-31,,,\n\
@@ -179,7 +180,7 @@ mod tests {
     #[test]
     fn extract_matches_file_despite_truncation_or_corruption() {
         let rules = PaymentFileRules::default();
-        let reopen = || open(FILE.as_bytes(), &rules);
+        let reopen = || open(SAMPLE_CSV.as_bytes(), &rules);
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
         let mut writer = ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts);
         let expected: Vec<FileElement> = std::iter::from_fn(|| writer.next_element().unwrap()).collect();

@@ -9,11 +9,11 @@ mod inspection;
 mod stored_file;
 
 pub use crate::submission::{FileInspection, Submission};
-pub use inspection::{content_of_new, inspect};
+pub use inspection::{content_of_new, inspect_file};
 
 use crate::booking_dates::LateArrival;
 use crate::ids::FileIds;
-use crate::item::{ControlSum, Item};
+use crate::item::{ControlSum, PaymentItem};
 use crate::item_outcomes::RECORD_BYTES;
 use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
 use crate::reason::FileError;
@@ -113,7 +113,7 @@ impl FileStore {
     ///
     /// # Errors
     /// Returns an error if the file is rejected or an I/O operation fails.
-    pub fn store<B: PaymentLedger + ?Sized>(
+    pub fn validate_and_store<B: PaymentLedger + ?Sized>(
         &self,
         books: &B,
         path: &Path,
@@ -136,7 +136,7 @@ impl FileStore {
         let result = inspected.and_then(|inspected| {
             // A file that sets the ledger's first business date is not bound by today's cut-off.
             if let Some(arrival) =
-                LateArrival::of(rules, submission).filter(|_| inspected.starts_on.is_none())
+                LateArrival::from_submission(rules, submission).filter(|_| inspected.starts_on.is_none())
             {
                 write_part(&draft.join(LATE_ARRIVAL_FILE), arrival.encode().as_bytes())?;
             }
@@ -194,7 +194,7 @@ impl FileStore {
         nodes: &dyn TextNodes,
     ) -> Result<Vec<String>, RunError> {
         let Some((directory, key)) = &given.texts else { return Ok(Vec::new()) };
-        Ok(texts::replicate(directory, *key, nodes).map_err(io_error_at(directory))??)
+        Ok(texts::replicate_texts(directory, *key, nodes).map_err(io_error_at(directory))??)
     }
 
     /// Erases the texts of a standing instruction, locally and on the nodes. Returns the unreachable nodes
@@ -208,12 +208,12 @@ impl FileStore {
         name: &str,
         nodes: Option<&Arc<dyn TextNodes>>,
     ) -> Result<(Vec<String>, bool), RunError> {
-        let item = Item { end_to_end_id: name.to_owned(), ..Item::default() };
+        let item = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
         let (mut missing, mut existed) = (Vec::new(), false);
-        for (key, directory) in self.directories().filter(|(key, _)| texts::is_instruction_key(*key)) {
+        for (key, directory) in self.keyed_directories().filter(|(key, _)| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
-            existed |=
-                texts::erase(&directory, names, names.item_id(&item, 0)).map_err(io_error_at(&directory))?;
+            existed |= texts::erase_payment_texts(&directory, names, names.item_id(&item, 0))
+                .map_err(io_error_at(&directory))?;
         }
         let Some(nodes) = nodes else { return Ok((missing, existed)) };
         let keys = nodes.keys(false).map_err(LedgerError::from)?;
@@ -228,7 +228,7 @@ impl FileStore {
     }
 
     /// Lists the subdirectories whose names start with a file key.
-    fn directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
+    fn keyed_directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
         let directories =
             fs::read_dir(&self.directory).into_iter().flatten().flatten().map(|entry| entry.path());
         directories.filter_map(|directory| {
@@ -239,7 +239,7 @@ impl FileStore {
 
     /// Returns the payer texts of the stored files.
     pub fn payer_texts(&self) -> RemittanceStore {
-        RemittanceStore::new(self.directories().collect())
+        RemittanceStore::new(self.keyed_directories().collect())
     }
 
     pub(crate) fn directory_of(&self, key: u128, content: &[u8; 32]) -> PathBuf {
@@ -250,14 +250,14 @@ impl FileStore {
     ///
     /// # Errors
     /// Returns an error if the file is not in the store or its rules cannot be read.
-    pub fn find(&self, entry: &BatchEntry) -> Result<StoredFile, FileStoreError> {
+    pub fn open_entry(&self, entry: &BatchEntry) -> Result<StoredFile, FileStoreError> {
         self.open_stored(&entry.file)
     }
 
     /// Opens a stored file, whether or not it is registered.
     ///
     /// # Errors
-    /// Same as [`Self::find`].
+    /// Same as [`Self::open_entry`].
     pub fn open_stored(&self, file: &BatchFile) -> Result<StoredFile, FileStoreError> {
         let directory = self.directory_of(file.key, &file.content);
         let path = directory.join("rules.toml");
@@ -294,7 +294,7 @@ pub(crate) fn has_outcomes(directory: &Path, entry: &BatchEntry) -> Result<bool,
 pub fn erase_texts_on_all_nodes(
     nodes: &Arc<dyn TextNodes>,
     entry: &BatchEntry,
-    item: Option<&Item>,
+    item: Option<&PaymentItem>,
 ) -> Result<(Vec<String>, bool), LedgerError> {
     let names = FileIds::from_key(entry.file.key);
     erase_on_nodes(nodes, names, item.map(|item| names.item_id(item, 0)))

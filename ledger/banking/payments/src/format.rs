@@ -46,13 +46,13 @@ mod tests {
     use crate::item::ItemSource as _;
     use crate::item_outcomes::OutcomeFile;
     use crate::open::open;
-    use crate::outcome::{ItemStatus, Outcome};
+    use crate::outcome::{ItemOutcome, ItemStatus};
     use crate::reason::Reason;
     use crate::rules::PaymentFileRules;
     use crate::texts;
     use fen_book::{CreateTransferStatus, Timestamp};
 
-    const FILE: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
+    const SAMPLE_CSV: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
                         a,transfer,1,2,,10.50,CNY,,,,\n\
                         b,disburse,,0xffffffffffffffffffffffffffffffff,7,1.00,JPY,2026-03-02,12,0.05,2026-04-01\n\
                         c,repay,3,,7,due,CNY,2026-12-31,,,\n\
@@ -64,7 +64,7 @@ mod tests {
         let [written, index] = texts::FILE_NAMES.map(|name| dir.path().join(name));
         let (mut extract, mut payer_texts, rules) = (Vec::new(), Vec::new(), PaymentFileRules::default());
         let mut source =
-            ExtractWriter::new(open(FILE.as_bytes(), &rules).unwrap(), &mut extract, &mut payer_texts);
+            ExtractWriter::new(open(SAMPLE_CSV.as_bytes(), &rules).unwrap(), &mut extract, &mut payer_texts);
         while source.next_element().unwrap().is_some() {}
         source.finish().unwrap();
         std::fs::write(&written, payer_texts).unwrap();
@@ -72,15 +72,18 @@ mod tests {
 
         let outcomes = dir.path().join("outcomes");
         let mut spool = OutcomeFile::open(&outcomes).unwrap();
-        let outcome =
-            |status, moved| Outcome { status, timestamp: Timestamp::new(1_780_000_000_000_000_000), moved };
+        let outcome = |status, moved| ItemOutcome {
+            status,
+            timestamp: Timestamp::new(1_780_000_000_000_000_000),
+            moved,
+        };
         let item_outcomes = [
             (0, outcome(ItemStatus::Transfer(CreateTransferStatus::Created), 1_050)),
             (1, outcome(ItemStatus::Loan(0), 100)),
             (2, outcome(ItemStatus::Short, 5)),
-            (3, Outcome::rejected(Reason::AmountNotAllowed)),
+            (3, ItemOutcome::rejected(Reason::AmountNotAllowed)),
         ];
-        spool.put(&item_outcomes).unwrap();
+        spool.write_outcomes(&item_outcomes).unwrap();
         spool.sync().unwrap();
 
         let read = |path| std::fs::read(path).unwrap();

@@ -6,7 +6,7 @@
 //! content. If several items share an id (`shared_ids.rs`), the first keeps it and the others are
 //! disambiguated.
 
-use crate::item::Item;
+use crate::item::PaymentItem;
 use fen_book::{Transfer, TransferId};
 use uuid::Uuid;
 
@@ -39,7 +39,7 @@ impl FileIds {
     }
 
     /// Returns an item's id in the ledger.
-    pub fn item_id(&self, item: &Item, position: u64) -> u128 {
+    pub fn item_id(&self, item: &PaymentItem, position: u64) -> u128 {
         let name = match (item.id_in_file(), &item.disambiguator) {
             (Some(name), None) => return Uuid::new_v5(&self.key, name.as_bytes()).as_u128(),
             (Some(name), Some(discriminator)) => format!("{name}\0{discriminator}"),
@@ -72,7 +72,7 @@ mod tests {
     fn ids_are_distinct_across_parties_files_and_items() {
         let ids = [FileIds::new("a", "bc"), FileIds::new("ab", "c"), FileIds::new("", "abc")];
         assert!(ids[0] != ids[1] && ids[1] != ids[2] && ids[0] != ids[2]);
-        let item = |id: &str| Item { end_to_end_id: id.to_owned(), ..Item::default() };
+        let item = |id: &str| PaymentItem { end_to_end_id: id.to_owned(), ..PaymentItem::default() };
         assert_eq!(ids[0].item_id(&item("x"), 1), ids[0].item_id(&item("x"), 2));
         assert_ne!(ids[0].item_id(&item("x"), 1), ids[1].item_id(&item("x"), 1));
         let unnamed = item("NOTPROVIDED");

@@ -152,7 +152,7 @@ pub struct LegacyIds {
 
 /// One payment.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Item {
+pub struct PaymentItem {
     /// The end-to-end id assigned by the sender.
     pub end_to_end_id: String,
     /// The instruction id assigned by the sender. Usually empty.
@@ -190,7 +190,7 @@ pub struct Item {
     pub disambiguator: Option<Box<str>>,
 }
 
-impl Item {
+impl PaymentItem {
     /// Returns the item's identifier within its file: the end-to-end id, otherwise the instruction id,
     /// otherwise `None`.
     pub fn id_in_file(&self) -> Option<&str> {
@@ -216,13 +216,13 @@ impl Item {
         if self.amount == 0 {
             self.declared_amount
         } else {
-            ControlSum::of(self.specified_amount(), self.ledger).unwrap_or_default()
+            ControlSum::from_minor_units(self.specified_amount(), self.ledger).unwrap_or_default()
         }
     }
 
     /// Parses and sets the amount in the given currency.
     pub(crate) fn parse_amount(&mut self, text: &str, currency: &Result<Currency, ItemError>) {
-        match currency.clone().and_then(|currency| crate::values::amount(text, currency)) {
+        match currency.clone().and_then(|currency| crate::values::parse_decimal_amount(text, currency)) {
             Ok(amount) => self.amount = amount,
             Err(error) => {
                 self.declared_amount = ControlSum::parse(text).unwrap_or_default();
@@ -238,7 +238,7 @@ impl Item {
         currency: &Result<Currency, ItemError>,
         separators: crate::values::AmountSeparators,
     ) {
-        match currency.clone().and_then(|currency| separators.amount(text, currency)) {
+        match currency.clone().and_then(|currency| separators.parse_formatted_amount(text, currency)) {
             Ok(amount) => self.amount = amount,
             Err(error) => {
                 self.declared_amount = separators
@@ -264,7 +264,7 @@ pub enum FileElement {
     /// The start of a block. Precedes any item.
     Block(Box<PaymentBlock>),
     /// An item of the current block.
-    Item(Item),
+    Item(PaymentItem),
 }
 
 /// A file that is read sequentially.

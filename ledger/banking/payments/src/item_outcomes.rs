@@ -6,7 +6,7 @@
 //! the same result as the first time. The spool may therefore be lost or truncated anywhere, because it can
 //! be rebuilt from the file. It is synced up to a position before that position is recorded in the registry.
 
-use crate::outcome::{ItemStatus, Outcome};
+use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::paced_write::PacedWriter;
 use crate::reason::Reason;
 use fen_book::{CreateTransferStatus, Timestamp};
@@ -62,12 +62,12 @@ impl OutcomeFile {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read.
-    pub fn get(&mut self, position: u64) -> io::Result<Outcome> {
+    pub fn get(&mut self, position: u64) -> io::Result<ItemOutcome> {
         let offset_in_block = |first: u64| usize::try_from((position - first) * 32).unwrap_or(usize::MAX);
         let is_cached =
             position >= self.first && offset_in_block(self.first) + RECORD_BYTES <= self.block.len();
         if position >= self.end {
-            return Ok(Outcome::default());
+            return Ok(ItemOutcome::default());
         }
         if !is_cached {
             self.first = position;
@@ -93,7 +93,7 @@ impl OutcomeFile {
     ///
     /// # Errors
     /// Returns an error if the file cannot be written.
-    pub fn put(&mut self, outcomes: &[(u64, Outcome)]) -> io::Result<()> {
+    pub fn write_outcomes(&mut self, outcomes: &[(u64, ItemOutcome)]) -> io::Result<()> {
         let mut rest = outcomes;
         let mut bytes = Vec::with_capacity(outcomes.len() * RECORD_BYTES);
         while let Some((first, _)) = rest.first() {
@@ -107,7 +107,7 @@ impl OutcomeFile {
             for (position, outcome) in contiguous {
                 bytes.extend_from_slice(&encode(outcome, *position));
             }
-            self.writer.put(first * 32, &bytes)?;
+            self.writer.queue_write(first * 32, &bytes)?;
             rest = remainder;
         }
         Ok(())
@@ -132,7 +132,7 @@ impl OutcomeFile {
     }
 }
 
-fn encode(outcome: &Outcome, position: u64) -> [u8; RECORD_BYTES] {
+fn encode(outcome: &ItemOutcome, position: u64) -> [u8; RECORD_BYTES] {
     let (kind, number) = match outcome.status {
         ItemStatus::Open => (STATUS_TAG_OPEN, 0),
         ItemStatus::Transfer(status) => (STATUS_TAG_TRANSFER, status.number()),
@@ -154,7 +154,7 @@ fn encode(outcome: &Outcome, position: u64) -> [u8; RECORD_BYTES] {
     record
 }
 
-fn decode(record: &[u8], position: u64) -> Option<Outcome> {
+fn decode(record: &[u8], position: u64) -> Option<ItemOutcome> {
     let record: &[u8; RECORD_BYTES] = record.try_into().ok()?;
     let word = |from: usize| -> [u8; 8] { record[from..from + 8].try_into().unwrap_or_default() };
     if record[1] != RECORD_FORMAT_VERSION || checksum(record, position).to_le_bytes() != record[4..8] {
@@ -172,7 +172,7 @@ fn decode(record: &[u8], position: u64) -> Option<Outcome> {
         _ => ItemStatus::Open,
     };
     let moved = u128::from(u64::from_le_bytes(word(16))) | u128::from(u64::from_le_bytes(word(24))) << 64;
-    Some(Outcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), moved })
+    Some(ItemOutcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), moved })
 }
 
 /// Computes the checksum over the position and the record, excluding the checksum field.
@@ -191,21 +191,21 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("outcomes");
         let mut spool = OutcomeFile::open(&path).unwrap();
-        let outcome = |number: u64| Outcome {
+        let outcome = |number: u64| ItemOutcome {
             status: ItemStatus::Loan(0),
             timestamp: Timestamp::new(number),
             moved: u128::from(number) << 70,
         };
-        let outcomes: Vec<(u64, Outcome)> =
+        let outcomes: Vec<(u64, ItemOutcome)> =
             [0, 1, 5, 6, 5_000].map(|position| (position, outcome(position))).to_vec();
-        spool.put(&outcomes).unwrap();
+        spool.write_outcomes(&outcomes).unwrap();
         spool.sync().unwrap();
         let mut reopened = OutcomeFile::open(&path).unwrap();
         for (position, outcome) in outcomes {
             assert_eq!(reopened.get(position).unwrap(), outcome);
         }
         for position in [2, 4, 4_999, 5_001, 90_000] {
-            assert_eq!(reopened.get(position).unwrap(), Outcome::default());
+            assert_eq!(reopened.get(position).unwrap(), ItemOutcome::default());
         }
     }
 
@@ -216,7 +216,7 @@ mod tests {
             let path = dir.path().join("outcomes");
             std::fs::write(&path, &bytes).unwrap();
             let mut spool = OutcomeFile::open(&path).unwrap();
-            prop_assert_eq!(spool.get(position).unwrap(), Outcome::default());
+            prop_assert_eq!(spool.get(position).unwrap(), ItemOutcome::default());
         }
     }
 }

@@ -232,7 +232,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn batch_limits(&self) -> BatchLimits {
-        match self.0.shards() {
+        match self.0.shard_count() {
             // Each command takes a few hundred microseconds.
             None => BatchLimits { transfers: 512, orders: 64, chain: EVENTS_MAX, in_flight: 12 },
             Some(shards) => BatchLimits {
@@ -278,7 +278,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 
     fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         // The first transfer of a loan event has the event's id.
-        Ok(timestamps(&self.transfers(ids)?))
+        Ok(transfer_timestamps(&self.transfers(ids)?))
     }
 
     fn transfers(&self, ids: &[u128]) -> Result<Vec<Option<Transfer>>, LedgerError> {
@@ -317,7 +317,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         } else {
             AccountId::new(account)
         };
-        Ok(self.0.position(account)?.as_ref().and_then(available_funds))
+        Ok(self.0.account_position(account)?.as_ref().and_then(available_funds))
     }
 }
 
@@ -325,7 +325,7 @@ fn unexpected_response() -> LedgerError {
     LedgerError::Other("the ledger's response does not match the request".to_owned())
 }
 
-fn timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {
+fn transfer_timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {
     found.iter().map(|transfer| transfer.as_ref().map(|transfer| transfer.timestamp)).collect()
 }
 

@@ -4,7 +4,7 @@
 //! rules' `namespace`, if set, and imports used their own derivation. If such a legacy account exists in the
 //! ledger and the IBAN's current id does not, payments use the legacy account, as before.
 
-use crate::item::{FileElement, Item, ItemSource, PaymentFileFormat};
+use crate::item::{FileElement, ItemSource, PaymentFileFormat, PaymentItem};
 use crate::reason::{FileError, Reason};
 use fen_book::AccountId;
 use std::collections::{HashSet, VecDeque};
@@ -52,13 +52,17 @@ impl<'b, S: ItemSource> ResolvingSource<'b, S> {
         {
             self.lookahead.push_back(record);
         }
-        let items =
-            self.lookahead.iter().filter_map(item).filter_map(|item| Some((item, item.legacy_ids.as_ref()?)));
+        let items = self
+            .lookahead
+            .iter()
+            .filter_map(as_item)
+            .filter_map(|item| Some((item, item.legacy_ids.as_ref()?)));
         let ids = items.flat_map(|(item, legacy)| {
             legacy.debit.iter().chain(&legacy.credit).copied().chain([item.debit, item.credit])
         });
         let ids: Vec<AccountId> = ids.filter(|id| *id != 0).map(AccountId::new).collect();
-        let known = (self.known)(&ids).map_err(|message| FileError::of(Reason::Narrative, "", message))?;
+        let known =
+            (self.known)(&ids).map_err(|message| FileError::with_reason(Reason::Narrative, "", message))?;
         for record in &mut self.lookahead {
             let FileElement::Item(item) = record else { continue };
             let Some(legacy) = item.legacy_ids.take() else { continue };
@@ -73,7 +77,7 @@ impl<'b, S: ItemSource> ResolvingSource<'b, S> {
     }
 }
 
-fn item(record: &FileElement) -> Option<&Item> {
+fn as_item(record: &FileElement) -> Option<&PaymentItem> {
     if let FileElement::Item(item) = record { Some(item) } else { None }
 }
 
@@ -83,7 +87,7 @@ impl<S: ItemSource> ItemSource for ResolvingSource<'_, S> {
             return Ok(Some(record));
         }
         let Some(record) = self.source.next_element()? else { return Ok(None) };
-        if item(&record).is_none_or(|item| item.legacy_ids.is_none()) {
+        if as_item(&record).is_none_or(|item| item.legacy_ids.is_none()) {
             return Ok(Some(record));
         }
         self.look_up(record)?;
@@ -116,7 +120,7 @@ mod tests {
             let mut source = ResolvingSource::new(open(file.as_bytes(), &rules).unwrap(), known);
             let mut credits = Vec::new();
             while let Some(record) = source.next_element().unwrap() {
-                credits.extend(item(&record).map(|item| item.credit));
+                credits.extend(as_item(&record).map(|item| item.credit));
             }
             credits
         };

@@ -5,9 +5,11 @@
 //! is rejected.
 
 use crate::csv::encoding_error;
-use crate::item::{ControlSum, FileElement, FileHeader, Item, ItemSource, PaymentBlock, PaymentFileFormat};
+use crate::item::{
+    ControlSum, FileElement, FileHeader, ItemSource, PaymentBlock, PaymentFileFormat, PaymentItem,
+};
 use crate::reason::FileError;
-use crate::rows::{self, FIELDS, FieldRow};
+use crate::rows::{self, FieldRow, ITEM_FIELDS};
 use crate::rules::PaymentFileRules;
 use crate::values::AmountSeparators;
 use fen_book::payment_files::Acceptance;
@@ -94,7 +96,7 @@ pub struct NdjsonFile<'a, R> {
     line: Vec<u8>,
     line_number: u64,
     /// The first line, if it is an item rather than the header.
-    first_item: Option<Item>,
+    first_item: Option<PaymentItem>,
     last_read: LastLine,
 }
 
@@ -102,7 +104,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
     /// Creates a reader without reading any input.
     pub fn open(file: R, rules: &'a PaymentFileRules) -> Self {
         let reader = BufReader::with_capacity(256 << 10, file).take(LINE_BYTES_MAX);
-        let defaults = rows::defaults(rules);
+        let defaults = rows::default_field_values(rules);
         Self {
             reader,
             rules,
@@ -119,13 +121,12 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         loop {
             self.line.clear();
             self.reader.set_limit(LINE_BYTES_MAX);
-            let size =
-                self.reader.read_until(b'\n', &mut self.line).map_err(|error| {
-                    match EncodingError::of(&error) {
-                        Some(error) => encoding_error(&error),
-                        None => FileError::malformed(self.location(), error.to_string()),
-                    }
-                })?;
+            let size = self.reader.read_until(b'\n', &mut self.line).map_err(|error| {
+                match EncodingError::from_io_error(&error) {
+                    Some(error) => encoding_error(&error),
+                    None => FileError::malformed(self.location(), error.to_string()),
+                }
+            })?;
             self.line_number += 1;
             if size == 0 {
                 return Ok(false);
@@ -163,16 +164,16 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         })
     }
 
-    fn item(&self) -> Result<Item, FileError> {
+    fn parse_item_line(&self) -> Result<PaymentItem, FileError> {
         let format_error = |message: String| FileError::malformed(self.location(), message);
         let ItemLine(fields) = self.parse()?;
-        let mut texts: [Option<String>; FIELDS.len()] = Default::default();
+        let mut texts: [Option<String>; ITEM_FIELDS.len()] = Default::default();
         for (name, value) in fields {
             let field = rows::field_index(&name).ok_or_else(|| {
                 format_error(format!(
                     "unknown field '{}'; valid fields are {}",
                     crate::values::excerpt(&name),
-                    FIELDS.join(", ")
+                    ITEM_FIELDS.join(", ")
                 ))
             })?;
             let text = match value {
@@ -208,7 +209,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             return Ok(FileHeader::default());
         }
         if !self.line.windows(12).any(|window| window == b"\"message_id\"") {
-            self.first_item = Some(self.item()?);
+            self.first_item = Some(self.parse_item_line()?);
             return Ok(FileHeader::default());
         }
         let format_error = |message: String| FileError::malformed(self.location(), message);
@@ -273,7 +274,7 @@ impl<R: Read> ItemSource for NdjsonFile<'_, R> {
             }
             LastLine::Block => match self.first_item.take() {
                 Some(item) => Ok(Some(FileElement::Item(item))),
-                None if self.next_line()? => Ok(Some(FileElement::Item(self.item()?))),
+                None if self.next_line()? => Ok(Some(FileElement::Item(self.parse_item_line()?))),
                 None => Ok(None),
             },
         }

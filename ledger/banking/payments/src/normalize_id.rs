@@ -2,10 +2,10 @@
 //! `1017` and `1,017.00`, `="001017"` and `1017`, and `OCT-1` and `01-Oct`.
 
 use crate::csv::unwrap_formula_cell;
-use fen_tabular::{plain_number, strip_leading_zeros, tidy};
+use fen_tabular::{normalize_preserving_case, parse_formatted_integer, strip_leading_zeros};
 
 /// Month names in English, with the variants that German, French and Spanish spreadsheets use.
-const MONTHS: [&[&str]; 12] = [
+const MONTH_NAMES: [&[&str]; 12] = [
     &["january", "januar", "janvier", "enero"],
     &["february", "februar", "fevrier", "febrero"],
     &["march", "märz", "mrz", "mars", "marzo"],
@@ -22,14 +22,14 @@ const MONTHS: [&[&str]; 12] = [
 
 /// Returns the canonical form shared by all spellings of an id.
 pub(crate) fn normalize_id(name: &str) -> String {
-    let name = tidy(unwrap_formula_cell(name));
+    let name = normalize_preserving_case(unwrap_formula_cell(name));
     if let Some(day) = normalize_date_like_id(&name) {
         return day;
     }
     // If zero decimals follow a number with thousands separators, use the integer part.
     let integer_part =
         [".00", ".0", ",00"].iter().find_map(|decimals| name.strip_suffix(decimals)).unwrap_or(&name);
-    let number = plain_number(&name).or_else(|| plain_number(integer_part));
+    let number = parse_formatted_integer(&name).or_else(|| parse_formatted_integer(integer_part));
     let digits = number.map_or(name.to_string(), |(digits, _)| digits.into_owned());
     strip_leading_zeros(&digits).unwrap_or(&digits).to_owned()
 }
@@ -59,7 +59,7 @@ fn normalize_date_like_id(name: &str) -> Option<String> {
     let month = |part: &String| {
         let part = part.to_lowercase();
         let is_month = |names: &[&str]| names.iter().any(|name| name.starts_with(&part));
-        let index = MONTHS.iter().position(|names| part.chars().count() > 2 && is_month(names))?;
+        let index = MONTH_NAMES.iter().position(|names| part.chars().count() > 2 && is_month(names))?;
         u16::try_from(index + 1).ok()
     };
     let month_names = parts.iter().filter_map(month).count();

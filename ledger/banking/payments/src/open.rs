@@ -28,7 +28,7 @@ pub fn open<'a>(
     let mut start = Vec::new();
     let read_error = |error: std::io::Error| FileError::malformed("byte 0", error.to_string());
     file.by_ref().take(SNIFF_BYTES).read_to_end(&mut start).map_err(read_error)?;
-    if let Some(message) = NotTextError::of(&start) {
+    if let Some(message) = NotTextError::detect(&start) {
         return Err(FileError::malformed("byte 0", message.to_string()));
     }
     let mut text = String::new();

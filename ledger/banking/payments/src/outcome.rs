@@ -58,7 +58,7 @@ impl IsoStatus {
 
 /// An item's outcome.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Outcome {
+pub struct ItemOutcome {
     /// The item's status.
     pub status: ItemStatus,
     /// The timestamp of the outcome.
@@ -67,7 +67,7 @@ pub struct Outcome {
     pub moved: u128,
 }
 
-impl Outcome {
+impl ItemOutcome {
     /// Creates the outcome of an item that was rejected before it was sent to the book.
     pub fn rejected(reason: Reason) -> Self {
         Self { status: ItemStatus::Rejected(reason), ..Self::default() }

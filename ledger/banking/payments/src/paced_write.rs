@@ -30,13 +30,13 @@ impl PacedWriter {
 
     /// Queues bytes for writing. An error is returned by this call or a later one, at the latest by
     /// [`Self::finish`].
-    pub(crate) fn put(&mut self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn queue_write(&mut self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
         for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
             if self.worker.is_none() {
                 let (sender, receiver) = sync_channel(QUEUED_CHUNKS_MAX);
                 let file = self.file.try_clone()?;
                 let thread = std::thread::Builder::new().name("fen-trickle".to_owned());
-                self.worker = Some((sender, thread.spawn(move || write_all(&file, &receiver))?));
+                self.worker = Some((sender, thread.spawn(move || write_queued_chunks(&file, &receiver))?));
             }
             let sent = self.worker.as_ref().map(|(sender, _)| sender.send((offset, chunk.to_vec())));
             if !matches!(sent, Some(Ok(()))) {
@@ -65,7 +65,7 @@ impl Drop for PacedWriter {
     }
 }
 
-fn write_all(file: &File, chunks: &Receiver<WriteChunk>) -> io::Result<()> {
+fn write_queued_chunks(file: &File, chunks: &Receiver<WriteChunk>) -> io::Result<()> {
     let mut unsynced = 0;
     for (offset, bytes) in chunks {
         file.write_all_at(&bytes, offset)?;
@@ -96,7 +96,7 @@ impl SequentialFileWriter {
 impl Write for SequentialFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let (writer, end) = &mut *self.0.borrow_mut();
-        writer.put(*end, bytes)?;
+        writer.queue_write(*end, bytes)?;
         *end += u64::try_from(bytes.len()).unwrap_or(0);
         Ok(bytes.len())
     }
@@ -122,7 +122,7 @@ mod tests {
         assert!(std::fs::read(&path).unwrap() == bytes);
         // The file is opened read-only.
         let mut unwritable = PacedWriter::new(File::open(&path).unwrap());
-        let result = unwritable.put(0, b"x").and_then(|()| unwritable.finish());
+        let result = unwritable.queue_write(0, b"x").and_then(|()| unwritable.finish());
         assert!(result.is_err());
     }
 }

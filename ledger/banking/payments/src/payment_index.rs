@@ -8,7 +8,7 @@
 
 use crate::encrypted::{self, PaymentFilePart};
 use crate::format::{HEADER_BYTES, PAYMENT_INDEX_FORMAT};
-use crate::item::{FileElement, Item, ItemOperation, ItemSource, PaymentFileFormat};
+use crate::item::{FileElement, ItemOperation, ItemSource, PaymentFileFormat, PaymentItem};
 use crate::normalize_id::normalize_id;
 use crate::reason::{FileError, Reason};
 use fen_terms::Day;
@@ -45,7 +45,7 @@ impl IndexedPayment {
     /// Builds an item's entry. A direct debit is identified by its debtor, and a repayment by its loan
     /// regardless of the paying account. Items without an id count as different payments if their amounts
     /// differ.
-    pub(crate) fn of(item: &Item, position: u64, format: PaymentFileFormat) -> Self {
+    pub(crate) fn from_item(item: &PaymentItem, position: u64, format: PaymentFileFormat) -> Self {
         let payee = match item.operation {
             ItemOperation::Repay => (item.loan_id, 0),
             ItemOperation::Transfer if matches!(format, PaymentFileFormat::DirectDebit(_)) => {
@@ -65,7 +65,7 @@ impl IndexedPayment {
         }
     }
 
-    fn bytes(self) -> [u8; ITEM_BYTES] {
+    fn to_bytes(self) -> [u8; ITEM_BYTES] {
         let mut bytes = [0; ITEM_BYTES];
         bytes[..8].copy_from_slice(&self.hash.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.amount.to_le_bytes());
@@ -107,7 +107,7 @@ impl<S: ItemSource, W: Write> IndexingSource<S, W> {
 
     fn flush_run(&mut self) -> io::Result<()> {
         self.run.sort_unstable();
-        let bytes: Vec<u8> = self.run.drain(..).flat_map(IndexedPayment::bytes).collect();
+        let bytes: Vec<u8> = self.run.drain(..).flat_map(IndexedPayment::to_bytes).collect();
         self.out.write_all(&bytes)
     }
 }
@@ -117,11 +117,12 @@ impl<S: ItemSource, W: Write> ItemSource for IndexingSource<S, W> {
         let element = self.source.next_element()?;
         if let Some(FileElement::Item(item)) = &element {
             if item.error.is_none() {
-                self.run.push(IndexedPayment::of(item, self.position, self.source.format()));
+                self.run.push(IndexedPayment::from_item(item, self.position, self.source.format()));
             }
             self.position += 1;
             if self.run.len() == ITEMS_PER_RUN {
-                self.flush_run().map_err(|error| FileError::of(Reason::Narrative, "", error.to_string()))?;
+                self.flush_run()
+                    .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
             }
         }
         Ok(element)
@@ -159,23 +160,23 @@ pub(crate) struct HashFilter {
 
 impl HashFilter {
     /// Builds a filter from the given hashes.
-    pub(crate) fn of(hashes: impl ExactSizeIterator<Item = u64>) -> Self {
+    pub(crate) fn from_hashes(hashes: impl ExactSizeIterator<Item = u64>) -> Self {
         let bits = (hashes.len() * 64).next_power_of_two().max(1 << 12);
         let mut filter = Self { bits: vec![0; bits / 64], shift: 64 - bits.trailing_zeros() };
         for hash in hashes {
-            let (word, bit) = filter.locate(hash);
+            let (word, bit) = filter.word_and_mask(hash);
             filter.bits[word] |= bit;
         }
         filter
     }
 
-    fn locate(&self, hash: u64) -> (usize, u64) {
+    fn word_and_mask(&self, hash: u64) -> (usize, u64) {
         let bit = hash >> self.shift;
         (usize::try_from(bit / 64).unwrap_or_default(), 1 << (bit % 64))
     }
 
     fn may_contain(&self, hash: u64) -> bool {
-        let (word, bit) = self.locate(hash);
+        let (word, bit) = self.word_and_mask(hash);
         self.bits[word] & bit != 0
     }
 }
@@ -199,7 +200,7 @@ impl<R: Read> IndexRunReader<R> {
 
 /// Builds the index of a file that has none.
 pub(crate) fn build(dir: &Path, source: impl ItemSource) -> Result<(), FileError> {
-    let write_error = |error: io::Error| FileError::of(Reason::Narrative, "", error.to_string());
+    let write_error = |error: io::Error| FileError::with_reason(Reason::Narrative, "", error.to_string());
     let temp_path = dir.join(format!("{INDEX_FILE_NAME}.draft"));
     let part = PaymentFilePart::create(&temp_path).map_err(write_error)?;
     let mut indexing = IndexingSource::new(source, part.clone()).map_err(write_error)?;
@@ -214,7 +215,7 @@ mod tests {
     use crate::open::open;
     use crate::rules::PaymentFileRules;
 
-    fn index(file: &str) -> Vec<IndexedPayment> {
+    fn build_test_index(file: &str) -> Vec<IndexedPayment> {
         let temp_dir = tempfile::tempdir().unwrap();
         let dir = temp_dir.path().join("file");
         std::fs::create_dir(&dir).unwrap();
@@ -222,7 +223,7 @@ mod tests {
         build(&dir, open(file.as_bytes(), &rules).unwrap()).unwrap();
         let mut all = IndexingSource::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
         while all.next_element().unwrap().is_some() {}
-        let filter = HashFilter::of(all.run.iter().map(|payment| payment.hash));
+        let filter = HashFilter::from_hashes(all.run.iter().map(|payment| payment.hash));
         let mut runs = open_index_runs(&dir).unwrap();
         let found = runs.next(&filter).unwrap().unwrap();
         assert!(runs.next(&filter).unwrap().is_none());
@@ -231,16 +232,17 @@ mod tests {
 
     #[test]
     fn payment_is_recognized_after_file_is_resaved() {
-        let clean = index(
+        let clean = build_test_index(
             "id,act,debit_account,credit_account,amount,currency\n0017,transfer,1,2,5.00,EUR\nx,transfer,1,2,bad,EUR\n",
         );
-        let saved = index(
+        let saved = build_test_index(
             "id;act;debit_account;credit_account;amount;currency;on\r\n17;transfer;9;2;5,00;EUR;2026-03-02\r\n",
         );
         assert_eq!((clean.len(), clean[0].position, clean[0].on), (1, 0, None));
         assert_eq!((saved[0].hash, saved[0].on), (clean[0].hash, Some(20_514)));
-        let other =
-            index("id,act,debit_account,credit_account,amount,currency\n0017,transfer,1,2,5.01,EUR\n");
+        let other = build_test_index(
+            "id,act,debit_account,credit_account,amount,currency\n0017,transfer,1,2,5.01,EUR\n",
+        );
         assert_eq!(
             (other[0].hash, other[0].amount),
             (clean[0].hash, 501),

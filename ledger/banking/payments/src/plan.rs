@@ -1,7 +1,7 @@
 //! Translates items into ledger events.
 
 use crate::ids::FileIds;
-use crate::item::{Item, ItemOperation};
+use crate::item::{ItemOperation, PaymentItem};
 use crate::rules::{PastDatePolicy, PaymentFileRules};
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::{
@@ -30,7 +30,7 @@ pub(crate) struct ItemCommandBuilder<'a> {
 
 impl ItemCommandBuilder<'_> {
     /// Builds a plain transfer.
-    pub(crate) fn transfer(&self, item: &Item, id: u128) -> Transfer {
+    pub(crate) fn build_transfer(&self, item: &PaymentItem, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
             debit_account_id: AccountId::new(item.debit),
@@ -44,15 +44,15 @@ impl ItemCommandBuilder<'_> {
     }
 
     /// Builds a pending transfer that reserves the amount.
-    pub(crate) fn hold(&self, item: &Item, id: u128) -> Transfer {
+    pub(crate) fn build_pending_transfer(&self, item: &PaymentItem, id: u128) -> Transfer {
         Transfer {
             flags: TransferFlags::PENDING,
-            ..self.transfer(item, FileIds::derive_id(id, HOLD_ID_LABEL))
+            ..self.build_transfer(item, FileIds::derive_id(id, HOLD_ID_LABEL))
         }
     }
 
     /// Posts the pending transfer under the item's own id.
-    pub(crate) fn post(&self, item: &Item, id: u128) -> Transfer {
+    pub(crate) fn build_post_transfer(&self, item: &PaymentItem, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
             pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
@@ -64,7 +64,7 @@ impl ItemCommandBuilder<'_> {
     }
 
     /// Voids the pending transfer.
-    pub(crate) fn void(id: u128) -> Transfer {
+    pub(crate) fn build_void_transfer(id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(FileIds::derive_id(id, "void")),
             pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
@@ -74,7 +74,7 @@ impl ItemCommandBuilder<'_> {
     }
 
     /// Builds a disbursement or a repayment of `amount`.
-    pub(crate) fn loan_command(&self, item: &Item, id: u128, amount: u128) -> LoanOrder {
+    pub(crate) fn loan_command(&self, item: &PaymentItem, id: u128, amount: u128) -> LoanOrder {
         LoanOrder {
             id,
             loan_id: if item.opens_unnamed_loan() {
@@ -102,7 +102,7 @@ impl ItemCommandBuilder<'_> {
     }
 
     /// Returns the credit account to open, if one should be opened.
-    pub(crate) fn account_to_open(&self, item: &Item) -> Option<Account> {
+    pub(crate) fn account_to_open(&self, item: &PaymentItem) -> Option<Account> {
         let rule = self.rules.open.as_ref()?;
         (item.operation != ItemOperation::Repay && item.credit != 0).then(|| Account {
             id: AccountId::new(item.credit),
@@ -114,7 +114,7 @@ impl ItemCommandBuilder<'_> {
     }
 
     /// Returns the effective date. Zero means the business date at the time the command arrives.
-    fn effective_on(&self, item: &Item) -> BusinessDate {
+    fn effective_on(&self, item: &PaymentItem) -> BusinessDate {
         let requested =
             item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDatePolicy::AsStated);
         match requested {

@@ -7,7 +7,7 @@
 //! `CACHED_ACCOUNTS_MAX` accounts, the file's effect on earlier accounts is discarded.
 
 use crate::check::LISTED_ERRORS_MAX;
-use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, Item, ItemOperation, ItemSource};
+use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, ItemSource, PaymentItem};
 use crate::ledger::{LoanSummary, PaymentLedger};
 use crate::outcome::ItemStatus;
 use crate::reason::{ItemError, Reason};
@@ -43,13 +43,13 @@ pub struct PredictedRejections {
 ///
 /// # Errors
 /// See [`RunError`].
-pub fn preview(
+pub fn preview_items(
     books: &dyn PaymentLedger,
     rules: &PaymentFileRules,
     source: &mut dyn ItemSource,
     today: Day,
 ) -> Result<PredictedRejections, RunError> {
-    let mut preview = Preview {
+    let mut preview = PreviewSimulator {
         opens_accounts: rules.open.is_some(),
         today,
         accounts: HashMap::new(),
@@ -72,7 +72,7 @@ pub fn preview(
                 return Ok(rejections);
             }
             for (position, item) in batch.drain(..) {
-                if let Err(error) = preview.simulate(&item) {
+                if let Err(error) = preview.simulate_item(&item) {
                     rejections.count += 1;
                     if rejections.examples.len() < LISTED_ERRORS_MAX {
                         rejections.examples.push((position, item.end_to_end_id, error));
@@ -97,7 +97,7 @@ struct PreviewAccount {
 }
 
 impl PreviewAccount {
-    fn of(position: &Position) -> Self {
+    fn from_position(position: &Position) -> Self {
         let account = &position.account;
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
         let credits = account.credits_posted.get().saturating_add(account.credits_pending.get());
@@ -114,7 +114,7 @@ impl PreviewAccount {
     }
 }
 
-struct Preview {
+struct PreviewSimulator {
     /// Whether missing credit accounts are opened automatically.
     opens_accounts: bool,
     today: Day,
@@ -127,13 +127,13 @@ struct Preview {
     disbursed: HashSet<u128>,
 }
 
-impl Preview {
+impl PreviewSimulator {
     /// Fetches the accounts, loans and products that the items refer to. Returns whether the ledger supports
     /// the lookup.
-    fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, Item)]) -> Result<bool, RunError> {
+    fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, PaymentItem)]) -> Result<bool, RunError> {
         self.loans.clear();
         let needs_existing_loan =
-            |item: &Item| item.operation == ItemOperation::Repay || is_further_draw(item);
+            |item: &PaymentItem| item.operation == ItemOperation::Repay || is_further_draw(item);
         let referenced =
             items.iter().filter(|(_, item)| needs_existing_loan(item)).map(|(_, item)| item.loan_id);
         let loans: Vec<u128> = referenced.collect::<HashSet<_>>().into_iter().collect();
@@ -157,13 +157,13 @@ impl Preview {
             .collect();
         let missing_ids: Vec<u128> = missing_ids.into_iter().collect();
         let Some(found) = books.positions(&missing_ids)? else { return Ok(false) };
-        let known = found.iter().map(|position| position.as_ref().map(PreviewAccount::of));
+        let known = found.iter().map(|position| position.as_ref().map(PreviewAccount::from_position));
         self.accounts.extend(missing_ids.into_iter().zip(known));
         Ok(true)
     }
 
     /// Simulates an item, or returns the reason why the ledger would reject it.
-    fn simulate(&mut self, item: &Item) -> Result<(), ItemError> {
+    fn simulate_item(&mut self, item: &PaymentItem) -> Result<(), ItemError> {
         let amount = if item.amount == AMOUNT_DUE_SENTINEL { 0 } else { item.amount };
         match item.operation {
             ItemOperation::Transfer => {
@@ -203,7 +203,7 @@ impl Preview {
                 };
                 if account != 0 {
                     self.check_debit(item, account, amount)?;
-                    self.apply_transfer(&Item { credit: 0, ..item.clone() }, account, amount);
+                    self.apply_transfer(&PaymentItem { credit: 0, ..item.clone() }, account, amount);
                 }
             }
         }
@@ -211,7 +211,7 @@ impl Preview {
     }
 
     /// Checks that the source of a disbursement exists: the product, or the loan for a further draw.
-    fn check_product_exists(&self, item: &Item) -> Result<(), ItemError> {
+    fn check_product_exists(&self, item: &PaymentItem) -> Result<(), ItemError> {
         let exists = if is_further_draw(item) {
             matches!(self.loans.get(&item.loan_id), Some(Some(_))) || self.disbursed.contains(&item.loan_id)
         } else {
@@ -229,7 +229,7 @@ impl Preview {
     }
 
     /// Checks that the product allows a new loan's terms.
-    fn check_terms(&self, item: &Item) -> Result<(), ItemError> {
+    fn check_terms(&self, item: &PaymentItem) -> Result<(), ItemError> {
         let is_new = product_control_account_id(item) != 0 && !self.disbursed.contains(&item.loan_id);
         let Some(Some(product)) = self.products.get(&item.product_id).filter(|_| is_new) else {
             return Ok(());
@@ -259,8 +259,8 @@ impl Preview {
     }
 
     /// Checks that an account has sufficient funds.
-    fn check_debit(&self, item: &Item, id: u128, amount: u128) -> Result<(), ItemError> {
-        let account = self.account(item, id, false)?;
+    fn check_debit(&self, item: &PaymentItem, id: u128, amount: u128) -> Result<(), ItemError> {
+        let account = self.validate_account(item, id, false)?;
         let is_today = item.on.is_none_or(|on| on <= self.today);
         let available = account
             .and_then(|account| account.debit_capacity)
@@ -277,8 +277,8 @@ impl Preview {
     }
 
     /// Checks that the payee's account can be credited.
-    fn check_credit(&self, item: &Item, amount: u128) -> Result<(), ItemError> {
-        let account = self.account(item, item.credit, self.opens_accounts)?;
+    fn check_credit(&self, item: &PaymentItem, amount: u128) -> Result<(), ItemError> {
+        let account = self.validate_account(item, item.credit, self.opens_accounts)?;
         let headroom =
             account.and_then(|account| account.credit_capacity).filter(|headroom| *headroom < amount);
         if headroom.is_none() || item.on.is_some_and(|on| on > self.today) {
@@ -290,7 +290,12 @@ impl Preview {
     }
 
     /// Validates and returns one of the item's accounts. Returns `None` if the file opens it.
-    fn account(&self, item: &Item, id: u128, may_open: bool) -> Result<Option<PreviewAccount>, ItemError> {
+    fn validate_account(
+        &self,
+        item: &PaymentItem,
+        id: u128,
+        may_open: bool,
+    ) -> Result<Option<PreviewAccount>, ItemError> {
         let reject = |reason, message: LocalizableMessage| Err(ItemError::new(reason, message));
         if id == 0 {
             return Err(ItemError::new(Reason::AccountIncorrect, message!("error-no-account-is-specified")));
@@ -322,7 +327,7 @@ impl Preview {
         Ok(Some(*account))
     }
 
-    fn apply_transfer(&mut self, item: &Item, from: u128, amount: u128) {
+    fn apply_transfer(&mut self, item: &PaymentItem, from: u128, amount: u128) {
         if item.on.is_some_and(|on| on > self.today) {
             return;
         }
@@ -353,13 +358,13 @@ impl Preview {
 }
 
 /// Returns whether an item draws on a loan that should already exist.
-fn is_further_draw(item: &Item) -> bool {
+fn is_further_draw(item: &PaymentItem) -> bool {
     item.operation == ItemOperation::Disburse && item.product_id == 0 && item.loan_id != 0
 }
 
 /// Returns the id of the control account that a product has once it is registered, or zero if the item does
 /// not disburse a new loan.
-fn product_control_account_id(item: &Item) -> u128 {
+fn product_control_account_id(item: &PaymentItem) -> u128 {
     let is_new = item.operation == ItemOperation::Disburse && item.product_id != 0;
     if is_new { control_account(item.product_id, Role::Principal).get() } else { 0 }
 }

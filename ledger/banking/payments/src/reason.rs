@@ -89,7 +89,7 @@ impl FileError {
     }
 
     /// Creates an error with the given reason.
-    pub fn of(
+    pub fn with_reason(
         reason: Reason,
         location: impl Into<LocalizableMessage>,
         message: impl Into<LocalizableMessage>,

@@ -25,10 +25,10 @@ mod window;
 use crate::check::LISTED_ERRORS_MAX;
 use crate::file_store::{FileInspection, FileStore, FileStoreError};
 use crate::ids::FileIds;
-use crate::item::{FileElement, Item, ItemSource};
+use crate::item::{FileElement, ItemSource, PaymentItem};
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
-use crate::shared_ids::qualifier;
+use crate::shared_ids::id_qualifier;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 use parties::is_same_party;
 use remote::find_in_remote_files;
@@ -48,7 +48,7 @@ pub const SAME_LIST_WINDOW_DAYS: i32 = 7;
 
 /// An item that an earlier file has paid or is about to pay.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Duplicate {
+pub struct DuplicateItem {
     /// The 1-based position in the new file.
     pub position: u64,
     /// The item id.
@@ -65,7 +65,7 @@ pub struct Duplicate {
     pub earlier_amount: u128,
 }
 
-impl Duplicate {
+impl DuplicateItem {
     /// Returns whether the earlier file has a different amount for the item.
     pub fn is_changed(&self) -> bool {
         self.earlier_amount != self.amount
@@ -87,13 +87,13 @@ pub struct NewPayment {
 
 /// The duplicate items and the new items of a file.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Duplicates {
+pub struct DuplicateReport {
     /// Number of duplicates.
     pub count: u64,
     /// Number of duplicates whose amount differs from the earlier file's.
     pub changed: u64,
     /// A sample of the duplicates.
-    pub samples: Vec<Duplicate>,
+    pub samples: Vec<DuplicateItem>,
     /// The 0-based positions of all duplicates in the file, in ascending order.
     pub positions: Vec<u64>,
     /// Number of new items. Reported only if there are duplicates.
@@ -136,7 +136,7 @@ struct FileOverlap {
 }
 
 impl FileOverlap {
-    fn record(
+    fn record_match(
         &mut self,
         confidence: MatchConfidence,
         duplicate: DuplicateMatch,
@@ -168,10 +168,10 @@ pub fn find_duplicate_payments<'a>(
     file_dir: &FileStore,
     inspected: &FileInspection,
     open: &dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileStoreError>,
-) -> Result<Duplicates, RunError> {
+) -> Result<DuplicateReport, RunError> {
     let files = earlier_files(ledger, inspected)?;
     if files.is_empty() {
-        return Ok(Duplicates::default());
+        return Ok(DuplicateReport::default());
     }
     let (mut found, mut remote_files) = (Vec::new(), BTreeSet::new());
     let mut overlaps = vec![FileOverlap::default(); files.len()];
@@ -184,7 +184,11 @@ pub fn find_duplicate_payments<'a>(
         count += window.payments.len() as u64;
         for ((entry, overlap), file_index) in files.iter().zip(&mut overlaps).zip(0_u32..) {
             let mut record = |confidence, duplicate| {
-                overlap.record(confidence, DuplicateMatch { file: file_index, ..duplicate }, &mut found);
+                overlap.record_match(
+                    confidence,
+                    DuplicateMatch { file: file_index, ..duplicate },
+                    &mut found,
+                );
             };
             if !remote_files.contains(&file_index)
                 && !window.match_earlier_file(file_dir, entry, &mut record)?
@@ -203,7 +207,7 @@ pub fn find_duplicate_payments<'a>(
         merge_matches(&mut found, &mut overlaps, count);
     }
     if found.is_empty() {
-        return Ok(Duplicates::default());
+        return Ok(DuplicateReport::default());
     }
     build_report(ItemReader::new(open()?), &found, &files)
 }
@@ -223,11 +227,11 @@ fn build_report(
     mut items: ItemReader<'_>,
     found: &[DuplicateMatch],
     files: &[BatchEntry],
-) -> Result<Duplicates, RunError> {
+) -> Result<DuplicateReport, RunError> {
     let positions: Vec<u64> = found.iter().map(|duplicate| duplicate.position).collect();
     let changed = found.iter().filter(|duplicate| duplicate.is_changed).count() as u64;
     let mut duplicates =
-        Duplicates { count: positions.len() as u64, changed, positions, ..Duplicates::default() };
+        DuplicateReport { count: positions.len() as u64, changed, positions, ..DuplicateReport::default() };
     while let Some((position, item)) = items.next()? {
         let id = || item.id_in_file().unwrap_or(&item.end_to_end_id).to_owned();
         let (amount, ledger, item_number) = (item.specified_amount(), item.ledger, position + 1);
@@ -238,7 +242,7 @@ fn build_report(
                 let earlier_message_id = earlier_message_id.unwrap_or_default();
                 let earlier_amount = if is_changed { earlier_amount } else { amount };
                 let (position, id) = (item_number, id());
-                duplicates.samples.push(Duplicate {
+                duplicates.samples.push(DuplicateItem {
                     position,
                     id,
                     amount,
@@ -308,7 +312,7 @@ impl<'a> ItemReader<'a> {
     }
 
     /// Returns the next executable item with its 0-based position.
-    fn next(&mut self) -> Result<Option<(u64, Item)>, RunError> {
+    fn next(&mut self) -> Result<Option<(u64, PaymentItem)>, RunError> {
         while let Some(element) = self.source.next_element()? {
             let item = match element {
                 FileElement::Item(item) => item,
@@ -326,13 +330,13 @@ impl<'a> ItemReader<'a> {
         Ok(None)
     }
 
-    fn take(&mut self, count: usize) -> Result<Vec<(u64, Item)>, RunError> {
+    fn read_items(&mut self, count: usize) -> Result<Vec<(u64, PaymentItem)>, RunError> {
         let mut items = Vec::new();
         while items.len() < count
             && let Some((position, mut item)) = self.next()?
         {
             // In an earlier file, the item may follow another item with the same id.
-            let discriminator = qualifier(&item, &self.block);
+            let discriminator = id_qualifier(&item, &self.block);
             item.disambiguator = (!discriminator.is_empty()).then(|| discriminator.into());
             items.push((position, item));
         }
@@ -342,7 +346,7 @@ impl<'a> ItemReader<'a> {
 
 /// Decides whether two payments with the same id and payee are the same, from their specified dates and the
 /// dates on which their files were accepted.
-fn confidence(
+fn match_confidence(
     ((specified, on), (other_specified, other_on)): ((Option<i32>, i32), (Option<i32>, i32)),
     has_same_amount: bool,
 ) -> Option<MatchConfidence> {
@@ -364,7 +368,7 @@ mod tests {
     fn dates_determine_duplicate_confidence() {
         let (monday, tuesday, next_week, next_month) = (20_000, 20_001, 20_007, 20_028);
         let confidence_of = |specified: Option<i32>, on, other, has_same_amount| {
-            confidence(((specified, on), (other, monday)), has_same_amount)
+            match_confidence(((specified, on), (other, monday)), has_same_amount)
         };
         assert_eq!(confidence_of(None, tuesday, None, true), Some(MatchConfidence::Certain));
         assert_eq!(confidence_of(Some(tuesday), tuesday, None, true), Some(MatchConfidence::Certain));

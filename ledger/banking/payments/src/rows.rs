@@ -1,23 +1,25 @@
 //! The fields of an item, which have the same names and meanings in CSV and NDJSON.
 
-pub use crate::rules::FIELDS;
+pub use crate::rules::ITEM_FIELDS;
 
-use crate::item::{AMOUNT_DUE_SENTINEL, Item, ItemOperation, LegacyIds, Party, PayerTexts};
+use crate::item::{AMOUNT_DUE_SENTINEL, ItemOperation, LegacyIds, Party, PayerTexts, PaymentItem};
 use crate::reason::{ItemError, Reason};
 use crate::rules::{DateOrder, PaymentFileRules};
 use crate::values::{self, AmountSeparators, excerpt};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_messages::message;
-use fen_tabular::{IntegerFormat, canonical_name, is_scientific_notation, plain_number, tidy};
+use fen_tabular::{
+    IntegerFormat, canonical_name, is_scientific_notation, normalize_preserving_case, parse_formatted_integer,
+};
 use fen_terms::{Day, Percent, Rate};
 use std::borrow::Cow;
 
 /// The field values in order; an absent field is empty.
-pub(crate) type FieldRow<'a> = [&'a str; FIELDS.len()];
+pub(crate) type FieldRow<'a> = [&'a str; ITEM_FIELDS.len()];
 
 /// Returns the values that the rules specify for empty fields.
-pub(crate) fn defaults(rules: &PaymentFileRules) -> FieldRow<'_> {
-    FIELDS.map(|field| rules.default_of(field))
+pub(crate) fn default_field_values(rules: &PaymentFileRules) -> FieldRow<'_> {
+    ITEM_FIELDS.map(|field| rules.field_default(field))
 }
 
 /// Maximum length of an id, as in ISO 20022.
@@ -33,12 +35,12 @@ pub(crate) fn parse_item(
     rules: &PaymentFileRules,
     separators: AmountSeparators,
     order: Option<DateOrder>,
-) -> Item {
+) -> PaymentItem {
     let [id, instruction_id, act, loan_id, product_id, debit, credit, amount, currency, on, ..] = *row;
-    let mut item = Item {
+    let mut item = PaymentItem {
         end_to_end_id: truncate_id(id).to_owned(),
         instruction_id: truncate_id(instruction_id).to_owned(),
-        ..Item::default()
+        ..PaymentItem::default()
     };
     if id.is_empty() || truncate_id(id).len() < id.len() {
         item.record_error(ItemError::new(
@@ -87,7 +89,7 @@ pub(crate) fn parse_item(
     } else {
         item.parse_localized_amount(amount, &currency, separators);
     }
-    match day(on, order) {
+    match parse_optional_day(on, order) {
         Ok(on) => item.on = on,
         Err(error) => item.record_error(error),
     }
@@ -96,7 +98,8 @@ pub(crate) fn parse_item(
         Err(error) => item.record_error(error),
     }
     let [.., remittance, debtor_name, creditor_name] = *row;
-    let is_number = |account: &str| parse_numeric_id(account).is_some() || plain_number(account).is_some();
+    let is_number =
+        |account: &str| parse_numeric_id(account).is_some() || parse_formatted_integer(account).is_some();
     let party = |name: &str, account: &str| Party {
         name: truncate(name, NAME_CHARACTERS_MAX).to_owned(),
         account: if is_number(account) { String::new() } else { account.to_owned() },
@@ -114,10 +117,10 @@ pub(crate) fn parse_item(
 /// Returns the field for a column name, ignoring case and separators: `Debit Account` is `debit_account`.
 pub(crate) fn field_index(name: &str) -> Option<usize> {
     let normalize = |name: &str| canonical_name(name).replace([' ', '_', '-'], "");
-    let exact = FIELDS.iter().position(|field| *field == name);
+    let exact = ITEM_FIELDS.iter().position(|field| *field == name);
     exact.or_else(|| {
         let normalized = normalize(name);
-        FIELDS.iter().position(|field| normalize(field) == normalized)
+        ITEM_FIELDS.iter().position(|field| normalize(field) == normalized)
     })
 }
 
@@ -132,7 +135,7 @@ const TRUNCATED_HINT: &str = "was truncated by a spreadsheet: format the column 
 
 /// Parses the id in a cell: a number, an IBAN, or a name in the bank's namespace.
 fn parse_id(name: &str, rules: &PaymentFileRules) -> Option<u128> {
-    let name = &*tidy(name);
+    let name = &*normalize_preserving_case(name);
     if let Some(id) = parse_numeric_id(name) {
         return Some(id);
     }
@@ -141,7 +144,7 @@ fn parse_id(name: &str, rules: &PaymentFileRules) -> Option<u128> {
         return None;
     }
     // 1,001 is a spreadsheet's formatting of 1001, unless the bank uses its own names.
-    if let Some((digits, IntegerFormat::Grouped(_))) = plain_number(name) {
+    if let Some((digits, IntegerFormat::Grouped(_))) = parse_formatted_integer(name) {
         return if rules.namespace.is_none() { values::parse_id(&digits) } else { None };
     }
     // An IBAN always maps to the same account, regardless of the bank's namespace.
@@ -150,7 +153,7 @@ fn parse_id(name: &str, rules: &PaymentFileRules) -> Option<u128> {
 
 /// Returns a hint for an invalid id: how a spreadsheet may have altered it, and the remedy.
 fn spreadsheet_hint(name: &str) -> String {
-    match plain_number(name) {
+    match parse_formatted_integer(name) {
         Some((digits, _)) => format!(
             ": it may be {digits} reformatted by a spreadsheet; format the column as text or as a \
              number without thousands separators"
@@ -185,7 +188,7 @@ pub(crate) struct YearLastDate<'t> {
 
 impl YearLastDate<'_> {
     /// Infers the date order if exactly one of the two parts cannot be a month.
-    pub(crate) fn order(self) -> Option<DateOrder> {
+    pub(crate) fn infer_date_order(self) -> Option<DateOrder> {
         match (cannot_be_month(self.first), cannot_be_month(self.second)) {
             (true, false) => Some(DateOrder::DayFirst),
             (false, true) => Some(DateOrder::MonthFirst),
@@ -201,7 +204,7 @@ impl YearLastDate<'_> {
             && number(self.first) != number(self.second)
     }
 
-    fn day(self, order: DateOrder) -> Option<Day> {
+    fn to_day(self, order: DateOrder) -> Option<Day> {
         let Self { first, second, year } = self;
         let (day, month) = if order == DateOrder::DayFirst { (first, second) } else { (second, first) };
         Day::parse(&format!("{year}-{month:0>2}-{day:0>2}"))
@@ -229,13 +232,13 @@ pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
 }
 
 /// Parses an optional date.
-fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
+fn parse_optional_day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     if text.is_empty() {
         return Ok(None);
     }
     let year_last = year_last_date(text);
     let parsed = match (year_last, order) {
-        (Some(year_last), Some(order)) => year_last.day(order),
+        (Some(year_last), Some(order)) => year_last.to_day(order),
         (Some(_), None) | (None, _) => parse_date(text),
     };
     parsed.map(Some).ok_or_else(|| {
@@ -287,7 +290,7 @@ fn parse_informal_date(text: &str) -> Option<Day> {
         return if year_last.is_ambiguous() {
             None
         } else {
-            year_last.day(year_last.order().unwrap_or(DateOrder::DayFirst))
+            year_last.to_day(year_last.infer_date_order().unwrap_or(DateOrder::DayFirst))
         };
     }
     let separator = text.chars().find(|character| !character.is_ascii_digit());
@@ -312,11 +315,11 @@ fn parse_informal_date(text: &str) -> Option<Day> {
 
 /// Returns the month, day and year of a date such as `21 Dec 2026` or `December 21, 2026`.
 fn named_month([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
-    const MONTHS: [&str; 12] =
+    const MONTH_NAMES: [&str; 12] =
         ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
     let month = |text: &str| {
         let text = text.to_ascii_lowercase();
-        MONTHS.iter().position(|month| text.starts_with(month)).map(|index| index + 1)
+        MONTH_NAMES.iter().position(|month| text.starts_with(month)).map(|index| index + 1)
     };
     let (month, day) =
         month(second).map(|month| (month, first)).or(month(first).map(|month| (month, second)))?;
@@ -357,7 +360,7 @@ pub(crate) fn parse_terms(
     Ok(Some(Box::new(SpecifiedTerms {
         rate,
         periods,
-        first_due_on: day(first_due_on, order)?,
+        first_due_on: parse_optional_day(first_due_on, order)?,
         ..SpecifiedTerms::default()
     })))
 }
@@ -391,7 +394,7 @@ mod tests {
 
     #[test]
     fn only_unambiguous_dates_are_parsed() {
-        let day = |text| day(text, None);
+        let day = |text| parse_optional_day(text, None);
         for text in [
             "2026-03-02",
             "2026/3/2",
@@ -409,9 +412,9 @@ mod tests {
         }
         assert_eq!(day("31/12/2026").unwrap(), day("12/31/2026").unwrap());
         assert_eq!(day("31-12-2026").unwrap(), day("12/31/2026").unwrap());
-        let november = super::day("04/11/2026", Some(DateOrder::DayFirst)).unwrap().unwrap();
+        let november = super::parse_optional_day("04/11/2026", Some(DateOrder::DayFirst)).unwrap().unwrap();
         assert_eq!(november.to_string(), "2026-11-04");
-        let error = super::day("11/13/2026", Some(DateOrder::DayFirst)).unwrap_err();
+        let error = super::parse_optional_day("11/13/2026", Some(DateOrder::DayFirst)).unwrap_err();
         assert!(error.message.contains("the day comes first"), "{error}");
         assert!(day("46083").unwrap_err().message.contains("a spreadsheet's serial number for 2026-03-02"));
         for text in ["02/03/2026", "2.3.26", "46083", "2026-02-30", "soon", "2026-03-02 14:00:00"] {

@@ -15,7 +15,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use uuid::Uuid;
 
 /// All fields of an item in CSV and NDJSON.
-pub const FIELDS: [&str; 17] = [
+pub const ITEM_FIELDS: [&str; 17] = [
     "id",
     "instruction_id",
     "act",
@@ -105,7 +105,7 @@ pub enum DateOrder {
 impl CsvFormat {
     /// Returns the separators in amounts, as far as they are configured.
     pub(crate) fn separators(&self) -> AmountSeparators {
-        let other = self.decimal.map(|decimal| Separators::of(decimal).thousands);
+        let other = self.decimal.map(|decimal| Separators::from_decimal_separator(decimal).thousands);
         AmountSeparators { decimal: self.decimal, thousands: self.thousands.or(other) }
     }
 }
@@ -218,7 +218,7 @@ impl PaymentFileRules {
     /// Returns an error message, with the location, if the rules are invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         let rules: Self = fen_tabular::from_toml(text).map_err(|error| simplify_parse_error(&error))?;
-        rules.check()?;
+        rules.validate()?;
         Ok(rules)
     }
 
@@ -230,7 +230,7 @@ impl PaymentFileRules {
         fen_tabular::read_document(bytes).map_err(|error| error.to_string())
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         if !self.csv.delimiter.is_ascii() || !self.csv.quote.is_ascii() {
             return Err("csv: delimiter and quote must be ASCII characters".into());
         }
@@ -248,13 +248,13 @@ impl PaymentFileRules {
         if self.transfer.code == 0 || self.open.as_ref().is_some_and(|open| open.code == 0) {
             return Err("transfer.code, open.code: must not be 0".into());
         }
-        let is_field = |name: &String| FIELDS.contains(&name.as_str());
+        let is_field = |name: &String| ITEM_FIELDS.contains(&name.as_str());
         if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !is_field(name)) {
-            return Err(format!("'{name}' is not a field; fields are {}", FIELDS.join(", ")));
+            return Err(format!("'{name}' is not a field; fields are {}", ITEM_FIELDS.join(", ")));
         }
         self.open_flags()?;
         self.cut_off_minutes()?;
-        self.holidays()?;
+        self.holiday_calendar()?;
         if let Some(above) = &self.release.above {
             crate::item::ControlSum::parse(above)
                 .ok_or_else(|| format!("release.above: '{above}' is not an amount"))?;
@@ -265,7 +265,7 @@ impl PaymentFileRules {
         if !matches!(self.report.version, None | Some(3 | 10 | 12)) {
             return Err("report.version: must be 3, 10 or 12".into());
         }
-        self.zone()?;
+        self.time_zone()?;
         Ok(())
     }
 
@@ -280,20 +280,20 @@ impl PaymentFileRules {
             return Some(id);
         }
         let namespace = self.namespace_uuid().filter(|_| !name.is_empty())?;
-        Some(Uuid::new_v5(&namespace, normalize(name).as_bytes()).as_u128())
+        Some(Uuid::new_v5(&namespace, normalize_nfc(name).as_bytes()).as_u128())
     }
 
     /// Returns the UUID namespace in which names are mapped to ids.
     fn namespace_uuid(&self) -> Option<Uuid> {
         let name = self.namespace.as_deref()?;
-        let derive_from_name = || Uuid::new_v5(&Uuid::NAMESPACE_OID, normalize(name).as_bytes());
+        let derive_from_name = || Uuid::new_v5(&Uuid::NAMESPACE_OID, normalize_nfc(name).as_bytes());
         Some(Uuid::parse_str(name).unwrap_or_else(|_| derive_from_name()))
     }
 
     /// Returns the ids that earlier releases derived from an IBAN. Empty for any other name.
     pub(crate) fn former_ids(&self, name: &str) -> Vec<u128> {
         let namespace = self.namespace_uuid().filter(|_| values::lenient_iban(name).is_some());
-        namespace.map(|namespace| legacy_ids(&namespace, &normalize(name))).unwrap_or_default()
+        namespace.map(|namespace| legacy_ids(&namespace, &normalize_nfc(name))).unwrap_or_default()
     }
 
     /// Returns the flags of automatically opened accounts.
@@ -324,7 +324,7 @@ impl PaymentFileRules {
     }
 
     /// Returns the bank's holiday calendar.
-    pub(crate) fn holidays(&self) -> Result<Holidays, String> {
+    pub(crate) fn holiday_calendar(&self) -> Result<Holidays, String> {
         let days = |name: &str, texts: &[String]| -> Result<Vec<Day>, String> {
             let day = |text: &String| {
                 Day::parse(text)
@@ -359,11 +359,11 @@ impl PaymentFileRules {
         let cut_off = self.cut_off_minutes().ok().flatten();
         let is_after_cut_off = cut_off.is_some_and(|cut_off| now > (today, cut_off));
         let day = if is_after_cut_off { today.plus_days(1).unwrap_or(today) } else { today };
-        self.holidays().map_or(day, |holidays| holidays.rolled(day))
+        self.holiday_calendar().map_or(day, |holidays| holidays.rolled(day))
     }
 
     /// Returns the bank's time zone.
-    fn zone(&self) -> Result<TimeZone, String> {
+    fn time_zone(&self) -> Result<TimeZone, String> {
         let Some(name) = &self.dates.zone else {
             return Ok(TimeZone::fixed(Offset::constant(self.dates.zone_hours)));
         };
@@ -383,7 +383,7 @@ impl PaymentFileRules {
 
     /// Converts seconds since the Unix epoch to the date and minute of the day in the bank's time zone.
     pub fn local_time(&self, seconds: i64) -> (Day, u16) {
-        let local_time = self.zone().ok().zip(Timestamp::from_second(seconds).ok());
+        let local_time = self.time_zone().ok().zip(Timestamp::from_second(seconds).ok());
         let Some(local_time) = local_time.map(|(zone, instant)| zone.to_datetime(instant)) else {
             return (Day::MIN, 0);
         };
@@ -412,7 +412,7 @@ impl PaymentFileRules {
     }
 
     /// Returns the default value of a field, or an empty string if it has none.
-    pub(crate) fn default_of(&self, field: &str) -> &str {
+    pub(crate) fn field_default(&self, field: &str) -> &str {
         self.every.get(field).map_or("", String::as_str)
     }
 }
@@ -434,7 +434,7 @@ fn simplify_parse_error(error: &str) -> String {
 }
 
 /// Normalises a name to NFC, so that it compares equal however its accents are encoded.
-fn normalize(text: &str) -> String {
+fn normalize_nfc(text: &str) -> String {
     text.nfc().collect()
 }
 

@@ -17,11 +17,11 @@ mod collect;
 
 use crate::booking_dates::{self, LateArrival};
 use crate::ids::FileIds;
-use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileElement, Item, ItemOperation, ItemSource};
-use crate::item_hash::hash;
+use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileElement, ItemOperation, ItemSource, PaymentItem};
+use crate::item_hash::hash_id;
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{BatchLimits, ItemCommands, LedgerError, PaymentLedger, PendingOutcomes};
-use crate::outcome::{IsoStatus, ItemStatus, Outcome};
+use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
 use crate::reason::{FileError, Reason};
 use crate::rules::{PastDatePolicy, PaymentFileRules};
@@ -126,7 +126,7 @@ enum ItemAction {
 }
 
 impl ItemAction {
-    fn of(entry: &BatchEntry) -> Self {
+    fn for_entry(entry: &BatchEntry) -> Self {
         match (entry.file.acceptance, entry.state) {
             (Acceptance::Held, BatchState::Posts) => Self::Post,
             (Acceptance::Held, BatchState::Voids) => Self::Void,
@@ -149,11 +149,11 @@ impl ItemAction {
 /// An item in an in-flight command.
 pub(crate) struct SentItem {
     pub(crate) position: u64,
-    pub(crate) item: Item,
+    pub(crate) item: PaymentItem,
     /// The id of the item's first attempt.
     pub(crate) id: u128,
     /// The item's outcome so far.
-    pub(crate) previous: Outcome,
+    pub(crate) previous: ItemOutcome,
 }
 
 /// An entry in a chunk.
@@ -164,12 +164,12 @@ enum ChunkItem {
     /// reply arrives.
     Retry(SentItem),
     /// The item was decided without a request. Holds its position, currency and outcome.
-    Decided(u64, u32, Outcome),
+    Decided(u64, u32, ItemOutcome),
 }
 
 /// A command being built.
 #[derive(Default)]
-struct Chunk {
+struct CommandDraft {
     entries: Vec<ChunkItem>,
     openings: Vec<Account>,
     /// Transfers sent ahead of the command, without waiting for their results.
@@ -178,7 +178,7 @@ struct Chunk {
     loan_operations: Vec<fen_book::loan::order::LoanOrder>,
 }
 
-impl Chunk {
+impl CommandDraft {
     /// Returns whether the chunk should be sent. An atomic file is sent in one command.
     fn is_full(&self, acceptance: Acceptance, limits: BatchLimits) -> bool {
         let transfers_max = if acceptance == Acceptance::Whole { limits.chain } else { limits.transfers };
@@ -189,7 +189,7 @@ impl Chunk {
 }
 
 /// A command that is awaiting its reply.
-struct InFlight<'a> {
+struct InFlightCommand<'a> {
     entries: Vec<ChunkItem>,
     pre_holds: Option<PendingOutcomes<'a>>,
     sent: PendingOutcomes<'a>,
@@ -202,8 +202,8 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     spool: &'a mut OutcomeFile,
     pass: ItemAction,
     limits: BatchLimits,
-    chunk: Chunk,
-    in_flight: VecDeque<InFlight<'a>>,
+    chunk: CommandDraft,
+    in_flight: VecDeque<InFlightCommand<'a>>,
     pace: Throttle,
     progress: BatchProgress,
     pub(crate) holidays: Holidays,
@@ -243,10 +243,10 @@ pub fn run<B: PaymentLedger + ?Sized>(
         job,
         planner,
         spool,
-        pass: ItemAction::of(job.entry),
+        pass: ItemAction::for_entry(job.entry),
         limits: books.batch_limits(),
-        holidays: job.rules.holidays().map_err(LedgerError::Other)?,
-        chunk: Chunk::default(),
+        holidays: job.rules.holiday_calendar().map_err(LedgerError::Other)?,
+        chunk: CommandDraft::default(),
         in_flight: VecDeque::new(),
         pace: Throttle::new(books.command_count()),
         progress: BatchProgress::default(),
@@ -299,19 +299,19 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     }
 
     /// Adds an item to the chunk, unless it already has an outcome.
-    fn process_item(&mut self, item: Item, position: u64) -> Result<(), RunError> {
+    fn process_item(&mut self, item: PaymentItem, position: u64) -> Result<(), RunError> {
         let previous = self.spool.get(position)?;
         let is_duplicate = item.id_in_file().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
-            self.job.duplicates.contains(&hash(name)) && !self.seen_duplicates.insert(name.to_owned())
+            self.job.duplicates.contains(&hash_id(name)) && !self.seen_duplicates.insert(name.to_owned())
         });
         let is_already_held = self.pass == ItemAction::Hold && previous.status == ItemStatus::Held;
         if previous.is_final() || is_already_held {
-            self.tally(item.ledger, &previous);
+            self.tally_outcome(item.ledger, &previous);
             return Ok(());
         }
         let decided = match &item.error {
-            Some(error) => Some(Outcome::rejected(error.reason)),
-            None if is_duplicate => Some(Outcome::rejected(Reason::EndToEndDuplicate)),
+            Some(error) => Some(ItemOutcome::rejected(error.reason)),
+            None if is_duplicate => Some(ItemOutcome::rejected(Reason::EndToEndDuplicate)),
             None if self.state.is_decided() || self.has_ended() => None,
             None => self.outcome_by_date(&item),
         };
@@ -319,11 +319,11 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.chunk.entries.push(ChunkItem::Decided(position, item.ledger, outcome));
             return Ok(());
         }
-        self.enqueue(item, position, previous)
+        self.enqueue_item(item, position, previous)
     }
 
     /// Returns the outcome implied by an item's date, if it is not yet due or is too late.
-    fn outcome_by_date(&mut self, item: &Item) -> Option<Outcome> {
+    fn outcome_by_date(&mut self, item: &PaymentItem) -> Option<ItemOutcome> {
         let (requested, rejects_past) = (item.on?, self.job.rules.dates.past == PastDatePolicy::Refuse);
         let rolled = self.holidays.rolled(requested);
         // An item that only waits for the next business day is not late on that day.
@@ -332,15 +332,20 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let on = if item.is_instant { requested } else { business_day };
         if on > self.planner.today {
             self.next_due_on = Some(self.next_due_on.map_or(on, |next_due_on| next_due_on.min(on)));
-            return Some(Outcome::default());
+            return Some(ItemOutcome::default());
         }
         let is_late = rejects_past && business_day < self.planner.today;
-        is_late.then(|| Outcome::rejected(Reason::DateInvalid))
+        is_late.then(|| ItemOutcome::rejected(Reason::DateInvalid))
     }
 
     /// Adds an item to the command. A command holds one kind of item and is sent when the kind changes, which
     /// preserves the file's order.
-    fn enqueue(&mut self, item: Item, position: u64, previous: Outcome) -> Result<(), RunError> {
+    fn enqueue_item(
+        &mut self,
+        item: PaymentItem,
+        position: u64,
+        previous: ItemOutcome,
+    ) -> Result<(), RunError> {
         let is_transfer = item.operation == ItemOperation::Transfer;
         let kind_changes = if is_transfer {
             !self.chunk.loan_operations.is_empty()
@@ -359,20 +364,24 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let (planner, source_item) = (&self.planner, &sent_item.item);
         match self.pass {
             ItemAction::Execute if is_transfer => {
-                self.chunk.transfers.push(planner.transfer(source_item, sent_item.id));
+                self.chunk.transfers.push(planner.build_transfer(source_item, sent_item.id));
             }
             ItemAction::Execute => self.chunk.loan_operations.push(planner.loan_command(
                 source_item,
                 sent_item.id,
                 source_item.amount,
             )),
-            ItemAction::Hold => self.chunk.transfers.push(planner.hold(source_item, sent_item.id)),
-            ItemAction::Post => self.chunk.transfers.push(planner.post(source_item, sent_item.id)),
+            ItemAction::Hold => {
+                self.chunk.transfers.push(planner.build_pending_transfer(source_item, sent_item.id))
+            }
+            ItemAction::Post => {
+                self.chunk.transfers.push(planner.build_post_transfer(source_item, sent_item.id))
+            }
             ItemAction::Void => {
                 if previous.status == ItemStatus::Open {
-                    self.chunk.pre_holds.push(planner.hold(source_item, sent_item.id));
+                    self.chunk.pre_holds.push(planner.build_pending_transfer(source_item, sent_item.id));
                 }
-                self.chunk.transfers.push(ItemCommandBuilder::void(sent_item.id));
+                self.chunk.transfers.push(ItemCommandBuilder::build_void_transfer(sent_item.id));
             }
         }
         self.chunk.entries.push(ChunkItem::Requested(sent_item));
@@ -406,20 +415,20 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         }
         let sent: PendingOutcomes<'a> =
             if has_work { books.send(chunk.openings, work)? } else { Box::new(|| Ok(Vec::new())) };
-        self.in_flight.push_back(InFlight { entries: chunk.entries, pre_holds, sent });
+        self.in_flight.push_back(InFlightCommand { entries: chunk.entries, pre_holds, sent });
         while self.in_flight.len() >= in_flight_max {
             self.settle_one()?;
         }
         if self.last_report.elapsed() >= REPORT_INTERVAL {
             self.report_progress(Next::GoesOn)?;
         }
-        self.pace.pause(|| books.command_count());
+        self.pace.pause_if_shared(|| books.command_count());
         Ok(())
     }
 
     /// Returns whether a file sent as one linked command was already applied by a run that died before
     /// storing the outcomes. Resending a chain whose transfers exist would be rejected.
-    fn recover_applied_chain(&self, chunk: &mut Chunk) -> Result<bool, RunError> {
+    fn recover_applied_chain(&self, chunk: &mut CommandDraft) -> Result<bool, RunError> {
         let ids: Vec<u128> = chunk.transfers.iter().map(|transfer| transfer.id.get()).collect();
         let done: Option<Vec<_>> = self.books.executed_at(&ids)?.into_iter().collect();
         // If only some of the transfers exist, another client used their ids. The chain is then sent and
@@ -430,7 +439,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             let ChunkItem::Requested(sent_item) = chunk_item else { continue };
             let status = ItemStatus::Transfer(CreateTransferStatus::Created);
             let timestamp = timestamps.next().expect("every requested transfer has a timestamp");
-            let outcome = Outcome { status, timestamp, moved: sent_item.item.amount };
+            let outcome = ItemOutcome { status, timestamp, moved: sent_item.item.amount };
             *chunk_item = ChunkItem::Decided(sent_item.position, sent_item.item.ledger, outcome);
         }
         chunk.transfers.clear();
@@ -440,7 +449,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// For a finished file, resends only the events that the ledger already has, which return their original
     /// result. The others were rejected, or the file was cancelled before reaching them. They must not be
     /// re-evaluated today: unlike a transfer id, a loan event id is reusable after most rejections.
-    fn retain_applied(&self, chunk: &mut Chunk) -> Result<(), RunError> {
+    fn retain_applied(&self, chunk: &mut CommandDraft) -> Result<(), RunError> {
         let requested_ids = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
             ChunkItem::Requested(requested_ids) => Some(requested_ids.id),
             ChunkItem::Retry(_) | ChunkItem::Decided(..) => None,
@@ -465,8 +474,11 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             }
             ChunkItem::Requested(requested_ids) => {
                 let is_open = self.was_cancelled();
-                let outcome =
-                    if is_open { Outcome::default() } else { Outcome::rejected(Reason::NotSpecified) };
+                let outcome = if is_open {
+                    ItemOutcome::default()
+                } else {
+                    ItemOutcome::rejected(Reason::NotSpecified)
+                };
                 ChunkItem::Decided(requested_ids.position, requested_ids.item.ledger, outcome)
             }
             ChunkItem::Retry(_) | ChunkItem::Decided(..) => chunk_item,
@@ -477,7 +489,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Waits for the oldest in-flight command and stores the outcomes of its items.
     fn settle_one(&mut self) -> Result<(), RunError> {
-        let Some(InFlight { entries, pre_holds, sent }) = self.in_flight.pop_front() else { return Ok(()) };
+        let Some(InFlightCommand { entries, pre_holds, sent }) = self.in_flight.pop_front() else {
+            return Ok(());
+        };
         let mut held = match pre_holds {
             Some(pre_holds) => pre_holds()?.into_iter(),
             None => Vec::new().into_iter(),
@@ -488,31 +502,35 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             let (position, ledger, outcome) = match chunk_item {
                 ChunkItem::Decided(position, ledger, outcome) => (position, ledger, outcome),
                 ChunkItem::Retry(sent_item) => {
-                    (sent_item.position, sent_item.item.ledger, self.collect(&sent_item)?)
+                    (sent_item.position, sent_item.item.ledger, self.collect_available_funds(&sent_item)?)
                 }
                 ChunkItem::Requested(sent_item) => {
                     let result = results.next().expect("a reply has one result per event");
                     let is_held_again =
                         self.pass == ItemAction::Void && sent_item.previous.status == ItemStatus::Open;
                     let hold = if is_held_again { held.next().map(|result| result.status) } else { None };
-                    (sent_item.position, sent_item.item.ledger, self.outcome(&sent_item, result, hold)?)
+                    (
+                        sent_item.position,
+                        sent_item.item.ledger,
+                        self.resolve_item_outcome(&sent_item, result, hold)?,
+                    )
                 }
             };
-            self.tally(ledger, &outcome);
+            self.tally_outcome(ledger, &outcome);
             if outcome.status != ItemStatus::Open {
                 outcomes.push((position, outcome));
             }
         }
-        self.spool.put(&outcomes)?;
+        self.spool.write_outcomes(&outcomes)?;
         Ok(())
     }
 
-    fn outcome(
+    fn resolve_item_outcome(
         &mut self,
         sent_item: &SentItem,
         result: fen_book::Outcome<ItemStatus>,
         hold: Option<ItemStatus>,
-    ) -> Result<Outcome, RunError> {
+    ) -> Result<ItemOutcome, RunError> {
         let (status, timestamp) = (result.status, result.timestamp);
         let rule = self.job.rules.collect;
         let is_settled = status.iso_status() == IsoStatus::Settled;
@@ -522,10 +540,10 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                 || (is_settled
                     && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
             if self.pass == ItemAction::Execute && rule.allows_partial_or_retry() && is_open {
-                let outcome = self.collect(sent_item)?;
+                let outcome = self.collect_available_funds(sent_item)?;
                 // The first attempt is the latest collection, unless more was collected since.
                 let first_is_latest = is_settled && outcome.timestamp.is_zero();
-                return Ok(if first_is_latest { Outcome { timestamp, ..outcome } } else { outcome });
+                return Ok(if first_is_latest { ItemOutcome { timestamp, ..outcome } } else { outcome });
             }
             return self.due_repayment_outcome(sent_item, status, timestamp);
         }
@@ -535,10 +553,10 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                     && sent_item.item.operation == ItemOperation::Repay
                     && rule.allows_partial_or_retry() =>
             {
-                return self.collect(sent_item);
+                return self.collect_available_funds(sent_item);
             }
             ItemAction::Hold if is_settled => {
-                return Ok(Outcome { status: ItemStatus::Held, timestamp, moved: 0 });
+                return Ok(ItemOutcome { status: ItemStatus::Held, timestamp, moved: 0 });
             }
             ItemAction::Execute | ItemAction::Hold | ItemAction::Post => {}
             ItemAction::Void => {
@@ -548,10 +566,10 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                     ItemStatus::Rejected(Reason::Cancelled)
                 };
                 let item_status = hold.filter(|hold| hold.iso_status() == IsoStatus::Rejected);
-                return Ok(Outcome { status: item_status.unwrap_or(batch_status), timestamp, moved: 0 });
+                return Ok(ItemOutcome { status: item_status.unwrap_or(batch_status), timestamp, moved: 0 });
             }
         }
-        Ok(Outcome { status, timestamp, moved: if is_settled { sent_item.item.amount } else { 0 } })
+        Ok(ItemOutcome { status, timestamp, moved: if is_settled { sent_item.item.amount } else { 0 } })
     }
 
     /// Returns the outcome of a repayment of the full amount due. The amount is read from the loan.
@@ -560,19 +578,19 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         sent_item: &SentItem,
         status: ItemStatus,
         timestamp: Timestamp,
-    ) -> Result<Outcome, RunError> {
+    ) -> Result<ItemOutcome, RunError> {
         if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
-            return Ok(Outcome { status: ItemStatus::NothingDue, timestamp, moved: 0 });
+            return Ok(ItemOutcome { status: ItemStatus::NothingDue, timestamp, moved: 0 });
         }
         let mut moved = 0;
         if status.iso_status() == IsoStatus::Settled {
             let taken = self.books.collected(sent_item.item.loan_id, &[sent_item.id])?;
             moved = taken.amounts.into_iter().flatten().sum();
         }
-        Ok(Outcome { status, timestamp, moved })
+        Ok(ItemOutcome { status, timestamp, moved })
     }
 
-    fn tally(&mut self, ledger: u32, outcome: &Outcome) {
+    fn tally_outcome(&mut self, ledger: u32, outcome: &ItemOutcome) {
         let category = outcome.status.iso_status();
         // The position of a cancelled file counts only the items that were processed.
         self.progress.position += u64::from(category != IsoStatus::Pending || !self.was_cancelled());
@@ -583,7 +601,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         }
         // With several currencies this is a control sum, like the file's own.
         let moved = if self.job.entry.file.ledger.is_zero() {
-            ControlSum::of(outcome.moved, ledger).unwrap_or_default().0
+            ControlSum::from_minor_units(outcome.moved, ledger).unwrap_or_default().0
         } else {
             outcome.moved
         };

@@ -6,15 +6,15 @@
 //! The first item with a given id uses it unchanged in the ledger, as the only accepted item did before
 //! release 0.3.0. **Limits.** Memory use grows with the number of ids that occur more than once in a file.
 
-use crate::item::{FileElement, Item, ItemSource, PaymentFileFormat};
-use crate::item_hash::{distinct_instruction_id, full_hash, hash};
+use crate::item::{FileElement, ItemSource, PaymentFileFormat, PaymentItem};
+use crate::item_hash::{distinct_instruction_id, full_hash, hash_id};
 use crate::reason::{FileError, ItemError, Reason};
 use fen_messages::message;
 use std::collections::HashSet;
 
 /// Returns the qualifier that distinguishes items with the same id: the instruction id and the block id. It
 /// is empty if the item has neither.
-pub(crate) fn qualifier(item: &Item, block: &str) -> String {
+pub(crate) fn id_qualifier(item: &PaymentItem, block: &str) -> String {
     let instruction = distinct_instruction_id(item);
     if instruction.is_empty() && block.is_empty() { String::new() } else { format!("{instruction}\0{block}") }
 }
@@ -30,7 +30,7 @@ pub(crate) struct RepeatedIdHashes {
 }
 
 /// An item source that marks each item whose id was used by an earlier item.
-pub(crate) struct Disambiguator<S> {
+pub(crate) struct DisambiguatingSource<S> {
     source: S,
     shared: RepeatedIdHashes,
     seen: HashSet<String>,
@@ -38,17 +38,17 @@ pub(crate) struct Disambiguator<S> {
     block: String,
 }
 
-impl<S: ItemSource> Disambiguator<S> {
+impl<S: ItemSource> DisambiguatingSource<S> {
     pub(crate) fn new(source: S, shared: RepeatedIdHashes) -> Self {
         Self { source, shared, seen: HashSet::new(), seen_qualified: HashSet::new(), block: String::new() }
     }
 
-    fn mark_if_id_repeated(&mut self, item: &mut Item) {
+    fn mark_if_id_repeated(&mut self, item: &mut PaymentItem) {
         let Some(name) = item.id_in_file().map(str::to_owned) else { return };
-        if !self.shared.names.contains(&hash(&name)) {
+        if !self.shared.names.contains(&hash_id(&name)) {
             return;
         }
-        let suffix = qualifier(item, &self.block);
+        let suffix = id_qualifier(item, &self.block);
         let may_be_duplicate =
             |duplicates: &HashSet<u64>| duplicates.contains(&full_hash(&name, item, &self.block));
         let is_duplicate = self.shared.duplicates.as_ref().is_none_or(may_be_duplicate)
@@ -68,7 +68,7 @@ impl<S: ItemSource> Disambiguator<S> {
     }
 }
 
-impl<S: ItemSource> ItemSource for Disambiguator<S> {
+impl<S: ItemSource> ItemSource for DisambiguatingSource<S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let mut element = self.source.next_element()?;
         match &mut element {
@@ -96,15 +96,15 @@ mod tests {
     use crate::open::open;
     use crate::rules::PaymentFileRules;
 
-    const LIST: &str = "id,instruction_id,act,debit_account,credit_account,amount,currency\n\
+    const SAMPLE_CSV: &str = "id,instruction_id,act,debit_account,credit_account,amount,currency\n\
                         LOHN,1,transfer,1,2,5.00,EUR\nLOHN,2,transfer,1,3,5.00,EUR\nLOHN,2,transfer,1,3,5.00,EUR\nB,,transfer,1,2,5.00,EUR\n";
 
-    fn items(duplicates: Option<HashSet<u64>>) -> Vec<Item> {
+    fn read_sample_items(duplicates: Option<HashSet<u64>>) -> Vec<PaymentItem> {
         let rules = PaymentFileRules::default();
         let names =
-            validate_file(&mut open(LIST.as_bytes(), &rules).unwrap(), &mut |_| {}).unwrap().shared_ids;
-        let mut source = Disambiguator::new(
-            open(LIST.as_bytes(), &rules).unwrap(),
+            validate_file(&mut open(SAMPLE_CSV.as_bytes(), &rules).unwrap(), &mut |_| {}).unwrap().shared_ids;
+        let mut source = DisambiguatingSource::new(
+            open(SAMPLE_CSV.as_bytes(), &rules).unwrap(),
             RepeatedIdHashes { names, duplicates },
         );
         let mut items = Vec::new();
@@ -118,15 +118,17 @@ mod tests {
 
     #[test]
     fn distinct_instruction_ids_are_separate_payments() {
-        let checked =
-            validate_file(&mut open(LIST.as_bytes(), &PaymentFileRules::default()).unwrap(), &mut |_| {})
-                .unwrap();
+        let checked = validate_file(
+            &mut open(SAMPLE_CSV.as_bytes(), &PaymentFileRules::default()).unwrap(),
+            &mut |_| {},
+        )
+        .unwrap();
         assert_eq!((checked.shared_ids.len(), checked.duplicates.len()), (1, 1));
-        let parsed = items(Some(checked.duplicates));
+        let parsed = read_sample_items(Some(checked.duplicates));
         let names = FileIds::new("party", "M");
         let ids: Vec<u128> =
             (0..).zip(&parsed).map(|(position, item)| names.item_id(item, position)).collect();
-        let legacy_item = Item { end_to_end_id: "LOHN".to_owned(), ..Item::default() };
+        let legacy_item = PaymentItem { end_to_end_id: "LOHN".to_owned(), ..PaymentItem::default() };
         assert_eq!(
             ids[0],
             names.item_id(&legacy_item, 0),
@@ -139,7 +141,7 @@ mod tests {
 
     #[test]
     fn file_accepted_by_older_release_keeps_its_outcomes() {
-        let errors: Vec<bool> = items(None).iter().map(|item| item.error.is_some()).collect();
+        let errors: Vec<bool> = read_sample_items(None).iter().map(|item| item.error.is_some()).collect();
         assert_eq!(errors, [false, true, true, false]);
     }
 }

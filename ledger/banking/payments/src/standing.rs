@@ -13,7 +13,7 @@
 
 use crate::file_store::{FileStore, FileStoreError, Submission};
 use crate::ids::FileIds;
-use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, Item, ItemOperation, PayerTexts};
+use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, PayerTexts, PaymentItem};
 use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
 use crate::open::open;
@@ -21,7 +21,7 @@ use crate::reason::{FileError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
-use crate::texts::{INITIATOR, InstructionTextWriter, RemittanceStore};
+use crate::texts::{INITIATING_PARTY, InstructionTextWriter, RemittanceStore};
 use crate::values::{currency_code, format_id, format_money};
 use fen_book::payment_files::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
@@ -96,7 +96,8 @@ pub fn register_standing_instructions(
             continue;
         }
         // If an earlier call was interrupted before storing the texts, this call stores them.
-        let is_stored = status == BatchStatus::Exists && remittance_store.for_instruction(name).is_some();
+        let is_stored =
+            status == BatchStatus::Exists && remittance_store.texts_for_instruction(name).is_some();
         if item.texts.is_some() && !is_stored {
             text_writer.append(&element, format)?;
         }
@@ -116,7 +117,7 @@ fn is_same_payment(one: &Instruction, other: &Instruction) -> bool {
 
 /// Converts an item to an instruction, or returns the reason why it cannot be one.
 fn item_to_instruction(
-    item: &Item,
+    item: &PaymentItem,
     recurrence: &Recurrence,
     rules: &PaymentFileRules,
     today: Day,
@@ -194,9 +195,9 @@ fn register_file_for_day(
     (day, due_instructions): (Day, &[Instruction]),
 ) -> Result<(), RunError> {
     let message_id = format!("STANDING-{day}");
-    let key = FileIds::new(INITIATOR, &message_id).key();
+    let key = FileIds::new(INITIATING_PARTY, &message_id).key();
     let entry = books.batches(Some(&message_id))?.into_iter().find(|entry| entry.file.key == key);
-    if entry.is_some_and(|entry| entry.state.has_ended() || file_store.find(&entry).is_ok()) {
+    if entry.is_some_and(|entry| entry.state.has_ended() || file_store.open_entry(&entry).is_ok()) {
         return Ok(());
     }
     let path = file_store.draft_path(&format!("{message_id}.ndjson"))?;
@@ -204,19 +205,19 @@ fn register_file_for_day(
     let mut out = BufWriter::new(std::fs::File::create(&path).map_err(disk_error)?);
     write_due_instructions(&mut out, &message_id, due_instructions).map_err(disk_error)?;
     let submission = Submission {
-        by: INITIATOR,
+        by: INITIATING_PARTY,
         message_id: None,
         today: day,
         now: (day, 0),
         chain_max: books.batch_limits().chain,
         only_new: false,
     };
-    let inspection = file_store.store(books, &path, rules, &submission, &mut |_| {});
+    let inspection = file_store.validate_and_store(books, &path, rules, &submission, &mut |_| {});
     std::fs::remove_file(&path).map_err(disk_error)?;
     // No instruction that needs approval was accepted, so the day's total needs none either.
     let file = BatchFile { needs_release: false, ..inspection?.file };
-    let mut texts = |item: &Item| -> Option<PayerTexts> {
-        Some(remittance_store.for_instruction(item.id_in_file()?)?.texts)
+    let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
+        Some(remittance_store.texts_for_instruction(item.id_in_file()?)?.texts)
     };
     file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
@@ -225,7 +226,7 @@ fn register_file_for_day(
         return Ok(());
     }
     let message = format!("the day's standing instructions were not entered: {status}");
-    Err(FileError::of(Reason::MessageDuplicate, message_id, message).into())
+    Err(FileError::with_reason(Reason::MessageDuplicate, message_id, message).into())
 }
 
 fn write_due_instructions(
@@ -236,7 +237,7 @@ fn write_due_instructions(
     writeln!(
         out,
         "{}",
-        json!({"message_id": message_id, "initiator": INITIATOR, "items": due_instructions.len()})
+        json!({"message_id": message_id, "initiator": INITIATING_PARTY, "items": due_instructions.len()})
     )?;
     for instruction in due_instructions {
         let ledger = instruction.ledger.get();

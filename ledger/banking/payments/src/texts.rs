@@ -23,17 +23,19 @@ mod store;
 
 pub use fen_connection::{TextNodes, TextsChunk};
 pub use instructions::RegistrationSummary;
-pub(crate) use instructions::{INITIATOR, InstructionTextWriter, is_instruction_key};
+pub(crate) use instructions::{INITIATING_PARTY, InstructionTextWriter, is_instruction_key};
 pub use lookup::RemittanceStore;
-pub(crate) use nodes::{erase_on_nodes, replicate};
+pub(crate) use nodes::{erase_on_nodes, replicate_texts};
 pub use search::{SearchCursor, SearchTerms, TextSearchPage};
-pub(crate) use store::erase;
+pub(crate) use store::erase_payment_texts;
 
 use crate::encrypted::{self, PaymentFilePart};
 use crate::format;
 use crate::frame::{FrameReader, FrameWriter};
 use crate::ids::FileIds;
-use crate::item::{FileElement, Item, ItemOperation, Party, PayerTexts, PaymentDetails, PaymentFileFormat};
+use crate::item::{
+    FileElement, ItemOperation, Party, PayerTexts, PaymentDetails, PaymentFileFormat, PaymentItem,
+};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
@@ -103,39 +105,39 @@ impl<W: Write> RecordWriter<W> {
                 frame.0.push(TAG_BLOCK);
                 frame.0.push(u8::from(matches!(format, PaymentFileFormat::DirectDebit(_))));
                 for text in [&block.id, &block.party.name, &block.party.account] {
-                    frame.text(text);
+                    frame.write_text(text);
                 }
                 self.block_offset = self.offset;
             }
             FileElement::Item(item) => {
                 frame.0.push(TAG_ITEM);
-                frame.number(self.position.into());
-                frame.number(self.block_offset.into());
-                frame.text(&item.end_to_end_id);
-                frame.text(&item.instruction_id);
+                frame.write_number(self.position.into());
+                frame.write_number(self.block_offset.into());
+                frame.write_text(&item.end_to_end_id);
+                frame.write_text(&item.instruction_id);
                 let empty = PayerTexts::default();
                 let texts = item.texts.as_deref().unwrap_or(&empty);
                 let PayerTexts { debtor, creditor, remittance, reference, details } = texts;
                 for text in [&debtor.name, &debtor.account, &creditor.name, &creditor.account, reference] {
-                    frame.text(text);
+                    frame.write_text(text);
                 }
-                frame.size(remittance.len());
+                frame.write_size(remittance.len());
                 for line in remittance {
-                    frame.text(line);
+                    frame.write_text(line);
                 }
-                frame.number(if item.operation == ItemOperation::Repay { item.loan_id } else { 0 });
+                frame.write_number(if item.operation == ItemOperation::Repay { item.loan_id } else { 0 });
                 let has_details = *details != PaymentDetails::default();
                 if let Some(qualifier) = &item.disambiguator {
-                    frame.text(qualifier);
+                    frame.write_text(qualifier);
                 } else if has_details {
-                    frame.size(NO_QUALIFIER.len());
+                    frame.write_size(NO_QUALIFIER.len());
                     frame.0.extend_from_slice(&NO_QUALIFIER);
                 }
                 if has_details {
                     let PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor } =
                         details;
                     for text in [mandate_id, creditor_id, ultimate_debtor, ultimate_creditor] {
-                        frame.text(text);
+                        frame.write_text(text);
                     }
                 }
                 self.position += 1;
@@ -175,11 +177,11 @@ struct ItemRecord {
 
 fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
     let mut rest = FrameReader(bytes);
-    match rest.byte()? {
+    match rest.read_byte()? {
         TAG_BLOCK => {
-            let is_collection = rest.flag()?;
-            let block_id = rest.text()?;
-            let party = Party { name: rest.text()?, account: rest.text()? };
+            let is_collection = rest.read_flag()?;
+            let block_id = rest.read_text()?;
+            let party = Party { name: rest.read_text()?, account: rest.read_text()? };
             let mut texts = PayerTexts::default();
             *if is_collection { &mut texts.creditor } else { &mut texts.debtor } = party;
             Some(TextRecord::Block(RemittanceInfo {
@@ -190,15 +192,16 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
             }))
         }
         TAG_ITEM => {
-            let (position, block_offset) = (rest.number()?.try_into().ok()?, rest.number()?.try_into().ok()?);
-            let (end_to_end_id, instruction_id) = (rest.text()?, rest.text()?);
-            let debtor = Party { name: rest.text()?, account: rest.text()? };
-            let creditor = Party { name: rest.text()?, account: rest.text()? };
-            let reference = rest.text()?;
-            let remittance = (0..rest.size()?).map(|_| rest.text()).collect::<Option<_>>()?;
-            let (loan, qualifier) = (rest.number().unwrap_or_default(), rest.text());
+            let (position, block_offset) =
+                (rest.read_number()?.try_into().ok()?, rest.read_number()?.try_into().ok()?);
+            let (end_to_end_id, instruction_id) = (rest.read_text()?, rest.read_text()?);
+            let debtor = Party { name: rest.read_text()?, account: rest.read_text()? };
+            let creditor = Party { name: rest.read_text()?, account: rest.read_text()? };
+            let reference = rest.read_text()?;
+            let remittance = (0..rest.read_size()?).map(|_| rest.read_text()).collect::<Option<_>>()?;
+            let (loan, qualifier) = (rest.read_number().unwrap_or_default(), rest.read_text());
             let [mandate_id, creditor_id, ultimate_debtor, ultimate_creditor] =
-                std::array::from_fn(|_| rest.text().unwrap_or_default());
+                std::array::from_fn(|_| rest.read_text().unwrap_or_default());
             let details = PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor };
             let texts = PayerTexts { debtor, creditor, remittance, reference, details };
             let info = RemittanceInfo { end_to_end_id, instruction_id, texts, ..RemittanceInfo::default() };
@@ -211,21 +214,21 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
 impl ItemRecord {
     /// Returns the payment's id in the ledger.
     fn id(&self, file_ids: FileIds) -> u128 {
-        self.id_with(file_ids, self.qualifier.as_deref())
+        self.id_with_qualifier(file_ids, self.qualifier.as_deref())
     }
 
     /// Returns the id of the first payment in the file with this end-to-end id. That id refers to all
     /// payments that share it.
     fn first_id(&self, file_ids: FileIds) -> u128 {
-        self.id_with(file_ids, None)
+        self.id_with_qualifier(file_ids, None)
     }
 
-    fn id_with(&self, file_ids: FileIds, qualifier: Option<&str>) -> u128 {
-        let item = Item {
+    fn id_with_qualifier(&self, file_ids: FileIds, qualifier: Option<&str>) -> u128 {
+        let item = PaymentItem {
             end_to_end_id: self.info.end_to_end_id.clone(),
             instruction_id: self.info.instruction_id.clone(),
             disambiguator: qualifier.map(Box::from),
-            ..Item::default()
+            ..PaymentItem::default()
         };
         file_ids.item_id(&item, self.position)
     }
@@ -330,23 +333,23 @@ mod tests {
             let texts =
                 PayerTexts { creditor: party(&number.to_string()), remittance, ..PayerTexts::default() };
             let end_to_end_id = format!("E{number}");
-            Item { end_to_end_id, texts: Some(Box::new(texts)), ..Item::default() }
+            PaymentItem { end_to_end_id, texts: Some(Box::new(texts)), ..PaymentItem::default() }
         };
         for number in 0..count {
             writer.append(&FileElement::Item(item(number)), PaymentFileFormat::CreditTransfer(9)).unwrap();
         }
-        let repayment = Item { operation: ItemOperation::Repay, loan_id: 77, ..item(count) };
+        let repayment = PaymentItem { operation: ItemOperation::Repay, loan_id: 77, ..item(count) };
         writer.append(&FileElement::Item(repayment.clone()), PaymentFileFormat::CreditTransfer(9)).unwrap();
         writer.finish().unwrap();
         build_text_index(directory.path(), file_ids).unwrap();
         let mut store = FileTextStore::open(directory.path(), file_ids).unwrap();
         for number in [0, 1, 2, 70, count - 1, 5] {
-            let found = store.find(file_ids.item_id(&item(number), 0)).unwrap().unwrap();
+            let found = store.find_texts(file_ids.item_id(&item(number), 0)).unwrap().unwrap();
             assert_eq!(found.texts.remittance[0], format!("rent {number}."));
             assert_eq!((found.block_id.as_str(), found.texts.debtor), ("B", party("Payer")));
             assert_eq!(found.texts.creditor, party(&number.to_string()));
         }
-        assert_eq!(store.find(7).unwrap(), None);
+        assert_eq!(store.find_texts(7).unwrap(), None);
         let mut remittance_store =
             RemittanceStore::new([(file_ids.key(), directory.path().to_owned())].into());
         let mut search = |text: &str, from| {
@@ -372,15 +375,15 @@ mod tests {
         assert_eq!(collected(&mut store, 77, "2026-03-05"), None);
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
         let erased_id = file_ids.item_id(&item(70), 0);
-        assert!(erase(directory.path(), file_ids, erased_id).unwrap());
+        assert!(erase_payment_texts(directory.path(), file_ids, erased_id).unwrap());
         assert!(
-            erase(directory.path(), file_ids, erased_id).unwrap(),
+            erase_payment_texts(directory.path(), file_ids, erased_id).unwrap(),
             "erasure can be repeated for a node that was down"
         );
-        assert!(!erase(directory.path(), file_ids, 7).unwrap());
-        assert_eq!(store.find(erased_id).unwrap(), None);
+        assert!(!erase_payment_texts(directory.path(), file_ids, 7).unwrap());
+        assert_eq!(store.find_texts(erased_id).unwrap(), None);
         assert!(
-            store.find(file_ids.item_id(&item(71), 0)).unwrap().is_some(),
+            store.find_texts(file_ids.item_id(&item(71), 0)).unwrap().is_some(),
             "the neighbouring record is intact"
         );
         let bytes = std::fs::read(directory.path().join(FILE_NAMES[0])).unwrap();
@@ -394,7 +397,12 @@ mod tests {
         for disambiguator in [None, Some(Box::from("second"))] {
             let texts = PayerTexts { details: details.clone(), ..PayerTexts::default() };
             let end_to_end_id = "E".to_owned();
-            let item = Item { end_to_end_id, disambiguator, texts: Some(Box::new(texts)), ..Item::default() };
+            let item = PaymentItem {
+                end_to_end_id,
+                disambiguator,
+                texts: Some(Box::new(texts)),
+                ..PaymentItem::default()
+            };
             let mut writer = RecordWriter::new(io::sink());
             writer.append(&FileElement::Item(item.clone()), PaymentFileFormat::DirectDebit(8)).unwrap();
             let Some(TextRecord::Item(record)) = decode_record(&writer.bytes) else { panic!("not an item") };

@@ -49,19 +49,19 @@ impl Throttle {
 
     /// Returns the in-flight limit. Called before a command is sent.
     pub(crate) fn in_flight_max(&mut self, commands: u64, capacity: BatchLimits) -> usize {
-        self.observe(commands);
+        self.observe_command_count(commands);
         if self.is_shared() { SHARED_IN_FLIGHT_MAX } else { capacity.in_flight }
     }
 
     /// Called after a command. If there is other traffic, pauses for half the time that the command took.
-    pub(crate) fn pause(&mut self, commands: impl Fn() -> u64) {
+    pub(crate) fn pause_if_shared(&mut self, commands: impl Fn() -> u64) {
         if self.is_shared() {
             std::thread::sleep((self.since.elapsed() / 2).min(PAUSE_MAX));
         }
         (self.commands, self.since) = (commands(), Instant::now());
     }
 
-    fn observe(&mut self, commands: u64) {
+    fn observe_command_count(&mut self, commands: u64) {
         if commands != self.commands {
             self.last_other_command = Some(Instant::now());
         }
@@ -90,9 +90,9 @@ impl<S: ItemSource> ItemSource for ThrottledSource<'_, S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         self.element_count += 1;
         if self.element_count.is_multiple_of(ELEMENTS_PER_PAUSE) {
-            self.throttle.observe((self.commands)());
+            self.throttle.observe_command_count((self.commands)());
             self.source.set_shared(self.throttle.is_shared());
-            self.throttle.pause(self.commands);
+            self.throttle.pause_if_shared(self.commands);
         }
         self.source.next_element()
     }
@@ -108,7 +108,7 @@ mod tests {
 
     /// Returns this thread's nice value. The thread name that precedes it may contain spaces.
     #[cfg(target_os = "linux")]
-    fn nice() -> i32 {
+    fn current_thread_nice_value() -> i32 {
         let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
         stat.rsplit(')').next().unwrap().split_whitespace().nth(16).unwrap().parse().unwrap()
     }
@@ -116,9 +116,9 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn only_the_worker_thread_gets_low_priority() {
-        let before = nice();
-        assert_eq!(run_at_low_priority(nice), before.max(10));
-        assert_eq!(nice(), before);
+        let before = current_thread_nice_value();
+        assert_eq!(run_at_low_priority(current_thread_nice_value), before.max(10));
+        assert_eq!(current_thread_nice_value(), before);
     }
 
     #[test]
@@ -132,11 +132,11 @@ mod tests {
                 "the file's own commands do not count as other traffic"
             );
             command_count += 1;
-            throttle.pause(|| command_count);
+            throttle.pause_if_shared(|| command_count);
         }
         assert_eq!(throttle.in_flight_max(command_count + 1, capacity), SHARED_IN_FLIGHT_MAX);
         throttle.last_other_command = Instant::now().checked_sub(CONTENTION_WINDOW);
-        throttle.pause(|| command_count + 1);
+        throttle.pause_if_shared(|| command_count + 1);
         assert_eq!(throttle.in_flight_max(command_count + 1, capacity), 12, "no other traffic since then");
     }
 }

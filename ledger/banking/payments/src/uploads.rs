@@ -14,9 +14,9 @@ pub const UPLOAD_RETENTION: Duration = Duration::from_mins(30);
 
 /// The directory of uploads. See the module documentation.
 #[derive(Clone, Debug)]
-pub struct Uploads(PathBuf);
+pub struct UploadDirectory(PathBuf);
 
-impl Uploads {
+impl UploadDirectory {
     /// Returns the uploads of a payment files directory.
     pub fn in_dir(files: &Path) -> Self {
         Self(files.join(UPLOADS_DIR))
@@ -89,7 +89,7 @@ mod tests {
     fn uploads_are_encrypted_like_payment_files_and_round_trip() {
         let directory = tempfile::tempdir().unwrap();
         let (files, sent) = (directory.path().join("files"), b"1001,1002,12.50\n");
-        let uploads = Uploads::in_dir(&files);
+        let uploads = UploadDirectory::in_dir(&files);
         let plain = uploads.store(7, sent).unwrap();
         assert_eq!((fs::read(&plain).unwrap(), read(&plain)), (sent.to_vec(), sent.to_vec()));
 

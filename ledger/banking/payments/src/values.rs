@@ -69,7 +69,7 @@ fn parse_decimal(text: &str, decimals: u8) -> Result<u128, DecimalError> {
 ///
 /// # Errors
 /// Returns AM01 for zero and AM12 for an invalid amount.
-pub(crate) fn amount(text: &str, currency: Currency) -> Result<u128, ItemError> {
+pub(crate) fn parse_decimal_amount(text: &str, currency: Currency) -> Result<u128, ItemError> {
     let minor = parse_decimal(text, currency.decimals()).map_err(|error| {
         let message = match error {
             DecimalError::Malformed => message!("error-amount-is-malformed", text = excerpt(text)),
@@ -99,7 +99,7 @@ const SUM_DECIMALS: u8 = 5;
 
 impl ControlSum {
     /// Converts an amount in minor units of a currency.
-    pub fn of(minor: u128, ledger: u32) -> Option<Self> {
+    pub fn from_minor_units(minor: u128, ledger: u32) -> Option<Self> {
         let decimals = Currency::from_number(ledger).map_or(0, Currency::decimals);
         let scale = 10_u128.checked_pow(u32::from(SUM_DECIMALS.checked_sub(decimals)?))?;
         minor.checked_mul(scale).map(Self)
@@ -141,14 +141,14 @@ impl AmountSeparators {
         // comma is ambiguous.
         let inferred = (decimals == 3 && !text.contains(',')).then_some('.');
         let (decimal, thousands) = (self.decimal.or(inferred), self.thousands);
-        AmountFormat { decimal, thousands, ..AmountFormat::of(decimals) }
+        AmountFormat { decimal, thousands, ..AmountFormat::with_decimals(decimals) }
     }
 
     /// Parses an amount as written by users, spreadsheets or programs into minor units.
     ///
     /// # Errors
     /// Returns AM01 for zero, AM03 for a different currency, and AM12 for an invalid or ambiguous amount.
-    pub(crate) fn amount(self, text: &str, currency: Currency) -> Result<u128, ItemError> {
+    pub(crate) fn parse_formatted_amount(self, text: &str, currency: Currency) -> Result<u128, ItemError> {
         let form =
             AmountFormat { currency: Some(currency.code()), ..self.amount_format(currency.decimals(), text) };
         let minor = form.read(text).map_err(|error| {
@@ -200,7 +200,7 @@ pub fn currency_code(ledger: u32) -> &'static str {
 ///
 /// # Errors
 /// Returns AM03 if the currency is unknown.
-pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
+pub(crate) fn parse_currency(code: &str) -> Result<Currency, ItemError> {
     Currency::from_code(code).ok_or_else(|| {
         ItemError::new(
             Reason::CurrencyNotAllowed,
@@ -216,7 +216,7 @@ pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
 /// Returns AM03 if the currency is unknown.
 pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
     let code = canonical_name(text).to_uppercase();
-    currency(match code.as_str() {
+    parse_currency(match code.as_str() {
         "RMB" | "人民币" | "人民币元" => "CNY",
         "€" | "EURO" => "EUR",
         "US$" | "美元" => "USD",
@@ -317,19 +317,22 @@ mod tests {
     #[test]
     fn amounts_are_exact_or_rejected() {
         let yuan = Currency::from_code("CNY").unwrap();
-        assert_eq!(amount("12", yuan), Ok(1200));
-        assert_eq!(amount("12.3", yuan), Ok(1230));
-        assert_eq!(amount("12.3400", yuan), Ok(1234));
+        assert_eq!(parse_decimal_amount("12", yuan), Ok(1200));
+        assert_eq!(parse_decimal_amount("12.3", yuan), Ok(1230));
+        assert_eq!(parse_decimal_amount("12.3400", yuan), Ok(1234));
         for text in
             ["", ".5", "-1", "1e3", "1,5", "1.234", "0", "0.00", "99999999999999999999999", "1.2.3", "１"]
         {
-            assert!(amount(text, yuan).is_err(), "{text}");
+            assert!(parse_decimal_amount(text, yuan).is_err(), "{text}");
         }
-        assert_eq!(amount("500", Currency::from_code("JPY").unwrap()), Ok(500));
-        assert_eq!(amount("1234567890123456.78", yuan), Ok(123_456_789_012_345_678));
+        assert_eq!(parse_decimal_amount("500", Currency::from_code("JPY").unwrap()), Ok(500));
+        assert_eq!(parse_decimal_amount("1234567890123456.78", yuan), Ok(123_456_789_012_345_678));
         for text in ["12345678901234567.89", "1234567890123456789"] {
-            assert!(amount(text, yuan).unwrap_err().message.contains("more than 18 digits"), "{text}");
-            assert!(AmountSeparators::default().amount(text, yuan).is_err(), "{text}");
+            assert!(
+                parse_decimal_amount(text, yuan).unwrap_err().message.contains("more than 18 digits"),
+                "{text}"
+            );
+            assert!(AmountSeparators::default().parse_formatted_amount(text, yuan).is_err(), "{text}");
         }
     }
 
@@ -347,7 +350,7 @@ mod tests {
             (none, "2,000", yen, 2_000),
             (none, "1.250", dinar, 1_250),
         ] {
-            assert_eq!(separators.amount(text, currency), Ok(minor), "{text}");
+            assert_eq!(separators.parse_formatted_amount(text, currency), Ok(minor), "{text}");
         }
         for (separators, text, currency, code) in [
             (none, "2.000", euro, "AM12"),
@@ -358,7 +361,11 @@ mod tests {
             (none, "0,00", euro, "AM01"),
             (none, "1E+05", euro, "AM12"),
         ] {
-            assert_eq!(separators.amount(text, currency).unwrap_err().reason.code(), code, "{text}");
+            assert_eq!(
+                separators.parse_formatted_amount(text, currency).unwrap_err().reason.code(),
+                code,
+                "{text}"
+            );
         }
     }
 

@@ -51,13 +51,18 @@ impl Bank {
         };
         let (file_store, rules) =
             (FileStore::new(self.directory.path().join("files")), PaymentFileRules::default());
-        let inspection =
-            file_store.store(&self.connected_ledger(), &path, (&rules, ""), &submission, &mut |_| {});
+        let inspection = file_store.validate_and_store(
+            &self.connected_ledger(),
+            &path,
+            (&rules, ""),
+            &submission,
+            &mut |_| {},
+        );
         let mut file = inspection.unwrap().file;
         declare(&mut file);
         let entry =
             self.connected_ledger().registry(&BatchOrder::Enter(Box::new(file))).unwrap().entry.unwrap();
-        (file_store.find(&entry).unwrap(), *entry)
+        (file_store.open_entry(&entry).unwrap(), *entry)
     }
 
     /// Executes the file. Returns the amount paid and the result of the run.

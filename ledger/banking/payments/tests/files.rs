@@ -8,7 +8,7 @@ mod golden;
 
 use fen_book::payment_files::Acceptance;
 use fen_payments::check::{CheckedFile, validate_file};
-use fen_payments::item::{FileElement, Item, ItemOperation};
+use fen_payments::item::{FileElement, ItemOperation, PaymentItem};
 use fen_payments::open::open;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::rules::PaymentFileRules;
@@ -24,7 +24,7 @@ fn records(bytes: &[u8], rules: &PaymentFileRules) -> Result<Vec<FileElement>, F
     Ok(records)
 }
 
-fn items(text: &str, rules: &PaymentFileRules) -> Vec<Item> {
+fn items(text: &str, rules: &PaymentFileRules) -> Vec<PaymentItem> {
     let records = records(text.as_bytes(), rules).unwrap();
     records
         .into_iter()

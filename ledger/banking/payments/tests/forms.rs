@@ -4,7 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_payments::item::{FileElement, Item};
+use fen_payments::item::{FileElement, PaymentItem};
 use fen_payments::open::open;
 use fen_payments::reason::FileError;
 use fen_payments::rules::PaymentFileRules;
@@ -18,7 +18,7 @@ const NDJSON: &str = r#"{"message_id": "N-1", "items": 2, "sum": "3234.50"}
 {"id": "P-2", "act": "transfer", "debit_account": 1, "credit_account": "1002", "amount": "2000.00", "currency": "CNY", "on": "2026-12-22", "remittance": "Invoice 7, part"}
 "#;
 
-fn items(bytes: &[u8], rules: &str) -> Result<Vec<Item>, FileError> {
+fn items(bytes: &[u8], rules: &str) -> Result<Vec<PaymentItem>, FileError> {
     let rules = PaymentFileRules::parse(rules).unwrap();
     let mut source = open(bytes, &rules)?;
     let mut items = Vec::new();

@@ -1,6 +1,6 @@
 //! The words that have a special role in names. All are in lower-case ASCII, as `name.rs` produces them.
 
-use crate::spelling::sound_of;
+use crate::spelling::phonetic_form;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
@@ -95,7 +95,7 @@ const FORM_SPELLINGS: [(&str, &[&str]); 9] = [
     ("predpriyatie", &["predpri"]),
 ];
 
-const TITLES: &str = "mr mrs ms miss mx dr prof professor doctor sir dame madam madame mme mlle herr frau sra srta rev hon \
+const PERSONAL_TITLES: &str = "mr mrs ms miss mx dr prof professor doctor sir dame madam madame mme mlle herr frau sra srta rev hon \
     sheikh shaykh haji hajji mullah maulavi president senator colonel col capt captain lt mister monsieur senor senora \
     lady lord honourable honorable reverend rabbi ayatollah mawlawi maulana minister governor ambassador judge gen \
     lieutenant brigadier brig maj sgt admiral dipl ing univ mag dott shri smt rt excellency messrs sheik shaikh
@@ -106,9 +106,9 @@ const AMBIGUOUS_TITLES: &str =
     "major general father sister brother prince princess baron count chief pan bay don dona bishop";
 
 /// Qualifications that follow a person's name.
-const SUFFIXES: &str = "phd esq esquire dds dvm mba bsc msc obe mbe cbe qc kc mp mep cpa deceased";
+const NAME_SUFFIXES: &str = "phd esq esquire dds dvm mba bsc msc obe mbe cbe qc kc mp mep cpa deceased";
 
-const PARTICLES: &str = "al el ul ad ar as ash az bin bint ibn ben binti van von de del der den da dos du la le di the of and \
+const NAME_PARTICLES: &str = "al el ul ad ar as ash az bin bint ibn ben binti van von de del der den da dos du la le di the of and \
                          und et y for no nr des das ter ten zu bt bte binte ed ud ur us ve dei della delle do en fur im imeni named after pour voor";
 
 /// Words that mark an organisation. Each group holds a word and its abbreviations, spellings and translations.
@@ -130,7 +130,7 @@ const CHINESE_SURNAMES: &str = "wang li zhang liu chen yang huang zhao wu zhou x
     gong shao wan qian dai mo kong xiang chang wen kang yi qiao lai niu hong xi ji qi zhan zhuang nie xing pang lan geng guan";
 
 /// Each group holds the spellings of a number, starting with its digits. Generations count as numbers.
-const NUMBERS: &str = "1 one first 1st, 2 ii two second 2nd, 3 iii three third 3rd, 4 iv four fourth 4th, 5 five fifth 5th, \
+const NUMBER_SPELLINGS: &str = "1 one first 1st, 2 ii two second 2nd, 3 iii three third 3rd, 4 iv four fourth 4th, 5 five fifth 5th, \
     6 six sixth 6th, 7 vii seven seventh 7th, 8 viii eight eighth 8th, 9 ix nine ninth 9th, 10 tenth 10th, 12 xii, 13 xiii, \
     14 xiv, 15 xv, 16 xvi, 17 xvii, 18 xviii, 19 xix, 20 xx, jr junior jnr, sr senior snr";
 
@@ -138,9 +138,9 @@ const NUMBERS: &str = "1 one first 1st, 2 ii two second 2nd, 3 iii three third 3
 const AMBIGUOUS_NUMBERS: &str = "1 i, 5 v, 6 vi, 10 x, 11 xi";
 
 /// A map from each word of a group to the group's first word.
-type Groups = LazyLock<HashMap<&'static str, &'static str>>;
+type WordGroups = LazyLock<HashMap<&'static str, &'static str>>;
 
-fn groups(table: &'static str) -> HashMap<&'static str, &'static str> {
+fn parse_word_groups(table: &'static str) -> HashMap<&'static str, &'static str> {
     let members = |group: &'static str| {
         let first = group.split_whitespace().next().unwrap_or_default();
         group.split_whitespace().map(move |word| (word, first))
@@ -148,15 +148,15 @@ fn groups(table: &'static str) -> HashMap<&'static str, &'static str> {
     table.split(',').flat_map(members).collect()
 }
 
-fn contains(words: &Groups, word: &str) -> bool {
+fn contains(words: &WordGroups, word: &str) -> bool {
     words.contains_key(word)
 }
 
 /// Returns the longest legal form with which `words` begin, and its number of words.
 pub(crate) fn legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
-    type Phrases = HashMap<&'static str, Vec<(LegalForm, Vec<&'static str>)>>;
-    static BY_FIRST_WORD: LazyLock<Phrases> = LazyLock::new(|| {
-        let mut phrases = Phrases::new();
+    type LegalFormPhrases = HashMap<&'static str, Vec<(LegalForm, Vec<&'static str>)>>;
+    static BY_FIRST_WORD: LazyLock<LegalFormPhrases> = LazyLock::new(|| {
+        let mut phrases = LegalFormPhrases::new();
         for (form, table) in LEGAL_FORMS {
             for phrase in table.split(',').map(|phrase| phrase.split_whitespace().collect::<Vec<_>>()) {
                 phrases.entry(phrase[0]).or_default().push((form, phrase));
@@ -164,7 +164,7 @@ pub(crate) fn legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
         }
         phrases
     });
-    static TRAILING: Groups = LazyLock::new(|| groups(TRAILING_FORMS));
+    static TRAILING: WordGroups = LazyLock::new(|| parse_word_groups(TRAILING_FORMS));
     let phrases = BY_FIRST_WORD.get(words.first()?)?.iter().filter(|(_, phrase)| words.starts_with(phrase));
     let (form, phrase) = phrases.max_by_key(|(_, phrase)| phrase.len())?;
     let is_misplaced = phrase.len() == 1 && words.len() > 1 && contains(&TRAILING, phrase[0]);
@@ -182,44 +182,44 @@ pub(crate) fn form_spelling(word: &str) -> &str {
 }
 
 pub(crate) fn is_common_name(word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(COMMON_NAMES));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(COMMON_NAMES));
     contains(&WORDS, word)
 }
 
 /// Returns whether a word is a title if a full name follows it.
 pub(crate) fn may_be_title(word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(AMBIGUOUS_TITLES));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_TITLES));
     contains(&WORDS, word)
 }
 
 pub(crate) fn is_title(word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(TITLES));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(PERSONAL_TITLES));
     contains(&WORDS, word)
 }
 
 pub(crate) fn is_chinese_surname(word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(CHINESE_SURNAMES));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(CHINESE_SURNAMES));
     contains(&WORDS, word)
 }
 
 pub(crate) fn is_suffix(word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(SUFFIXES));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_SUFFIXES));
     contains(&WORDS, word)
 }
 
 pub(crate) fn is_particle(word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(PARTICLES));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_PARTICLES));
     contains(&WORDS, word)
 }
 
 /// Returns the full form of a business word.
 pub(crate) fn business_word(word: &str) -> Option<&'static str> {
-    static WORDS: Groups = LazyLock::new(|| groups(BUSINESS_WORDS));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(BUSINESS_WORDS));
     WORDS.get(word).copied()
 }
 
 pub(crate) fn is_optional(business_word: &str) -> bool {
-    static WORDS: Groups = LazyLock::new(|| groups(OPTIONAL_WORDS));
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(OPTIONAL_WORDS));
     contains(&WORDS, business_word)
 }
 
@@ -233,8 +233,8 @@ pub(crate) enum VariantGroup {
 /// Returns the group to which a word belongs. Other transliterations of a listed word are found by their sound, unless
 /// it is so short that different words share it.
 pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<VariantGroup> {
-    static VARIANTS: Groups = LazyLock::new(|| groups(NAME_VARIANTS));
-    fn by_word(word: &str) -> Option<VariantGroup> {
+    static VARIANTS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
+    fn group_by_exact_word(word: &str) -> Option<VariantGroup> {
         let personal = || VARIANTS.get(word).copied().map(VariantGroup::Personal);
         business_word(word).map(VariantGroup::Business).or_else(personal)
     }
@@ -242,15 +242,15 @@ pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<VariantGroup> {
         // The tables' order decides between groups with a common sound.
         let words =
             [BUSINESS_WORDS, NAME_VARIANTS].into_iter().flat_map(|table| table.split([' ', ',', '\n']));
-        let sounds = words.filter_map(|word| Some((sound_of(word, false), by_word(word)?)));
+        let sounds = words.filter_map(|word| Some((phonetic_form(word, false), group_by_exact_word(word)?)));
         sounds.filter(|(sound, _)| sound.len() >= 5).collect()
     });
-    by_word(word).or_else(|| BY_SOUND.get(sound).copied())
+    group_by_exact_word(word).or_else(|| BY_SOUND.get(sound).copied())
 }
 
 /// Returns the digits of a number that is written as a word or in Roman numerals.
-pub(crate) fn number(word: &str, is_organisation: bool) -> Option<&'static str> {
-    static CLEAR: Groups = LazyLock::new(|| groups(NUMBERS));
-    static AMBIGUOUS: Groups = LazyLock::new(|| groups(AMBIGUOUS_NUMBERS));
+pub(crate) fn number_word_digits(word: &str, is_organisation: bool) -> Option<&'static str> {
+    static CLEAR: WordGroups = LazyLock::new(|| parse_word_groups(NUMBER_SPELLINGS));
+    static AMBIGUOUS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_NUMBERS));
     CLEAR.get(word).or_else(|| AMBIGUOUS.get(word).filter(|_| is_organisation)).copied()
 }

@@ -1,9 +1,9 @@
 //! The edit distance between two sounds, in which the edits that transliteration explains are cheap.
 
 /// The cost of an edit that no convention explains.
-pub(crate) const TYPO: u32 = 100;
+pub(crate) const TYPO_COST: u32 = 100;
 /// The cost of swapping two adjacent letters.
-pub(crate) const TRANSPOSITION: u32 = 60;
+pub(crate) const TRANSPOSITION_COST: u32 = 60;
 /// The further cost of a wrong first letter. Typing errors are rare there, and different names often differ only there.
 const FIRST_LETTER: u32 = 50;
 /// The lowest cost of inserting a letter.
@@ -28,7 +28,7 @@ static SUBSTITUTIONS: [[u8; 128]; 128] = {
                 b"ae" | b"ij" | b"Ss" | b"gk" | b"gj" | b"Ch" | b"Ck" => 30,
                 b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" | b"Cj" | b"Cz" => 55,
                 _ if is_vowel(one) && is_vowel(other) => 60,
-                _ => TYPO.to_le_bytes()[0],
+                _ => TYPO_COST.to_le_bytes()[0],
             };
             table[one as usize][other as usize] = cost;
             table[other as usize][one as usize] = cost;
@@ -52,14 +52,14 @@ fn insertion_cost(sound: &[u8], index: usize) -> u32 {
         }
         b'e' => 45,
         letter if is_vowel(letter) || letter == b'h' => 60,
-        _ => TYPO,
+        _ => TYPO_COST,
     }
 }
 
 /// Returns the weighted Damerau-Levenshtein distance, unless it exceeds `cost_max`.
-pub(crate) fn distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
+pub(crate) fn weighted_edit_distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
     let is_first_wrong =
-        one.first().zip(other.first()).is_some_and(|(a, b)| substitution_cost(*a, *b) == TYPO);
+        one.first().zip(other.first()).is_some_and(|(a, b)| substitution_cost(*a, *b) == TYPO_COST);
     let surcharge = if is_first_wrong { FIRST_LETTER } else { 0 };
     Some(edit_cost(one, other, cost_max.checked_sub(surcharge)?)? + surcharge)
 }
@@ -73,7 +73,7 @@ struct CostRow {
 }
 
 impl CostRow {
-    fn offer(&mut self, cell: usize, cost: u32, cost_max: u32) {
+    fn store_min_cost(&mut self, cell: usize, cost: u32, cost_max: u32) {
         let (Ok(cost), true) = (u8::try_from(cost), cost <= cost_max) else { return };
         let Some(known) = self.costs.get_mut(cell) else { return };
         *known = if self.stored >> cell & 1 == 1 { cost.min(*known) } else { cost };
@@ -84,7 +84,7 @@ impl CostRow {
 /// Extends each alignment that is within the limit by every edit. For most pairs of words, none is left after three rows.
 fn edit_cost(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
     let [mut current, mut next, mut after_next] = [CostRow::default(); 3];
-    current.offer(OFFSET_MAX, 0, cost_max);
+    current.store_min_cost(OFFSET_MAX, 0, cost_max);
     for row in 0..=one.len() {
         let letter = one.get(row).map(|letter| (*letter, insertion_cost(one, row)));
         while current.stored != 0 {
@@ -92,7 +92,7 @@ fn edit_cost(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
             current.stored &= current.stored - 1;
             let (column, cost) = (row + cell - OFFSET_MAX, u32::from(current.costs[cell]));
             if let Some((_, deletion)) = letter {
-                next.offer(cell.wrapping_sub(1), cost + deletion, cost_max);
+                next.store_min_cost(cell.wrapping_sub(1), cost + deletion, cost_max);
             }
             let Some(&other_letter) = other.get(column) else {
                 if letter.is_none() {
@@ -101,12 +101,12 @@ fn edit_cost(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
                 continue;
             };
             if cost + INSERTION_MIN <= cost_max {
-                current.offer(cell + 1, cost + insertion_cost(other, column), cost_max);
+                current.store_min_cost(cell + 1, cost + insertion_cost(other, column), cost_max);
             }
             let Some((letter, _)) = letter else { continue };
-            next.offer(cell, cost + substitution_cost(letter, other_letter), cost_max);
+            next.store_min_cost(cell, cost + substitution_cost(letter, other_letter), cost_max);
             if one.get(row + 1) == Some(&other_letter) && other.get(column + 1) == Some(&letter) {
-                after_next.offer(cell, cost + TRANSPOSITION, cost_max);
+                after_next.store_min_cost(cell, cost + TRANSPOSITION_COST, cost_max);
             }
         }
         if next.stored | after_next.stored == 0 {
@@ -130,7 +130,7 @@ mod tests {
                 (i > 0).then(|| costs[i - 1][j] + insertion_cost(one, i - 1)),
                 (j > 0).then(|| costs[i][j - 1] + insertion_cost(other, j - 1)),
                 (i > 0 && j > 0).then(|| costs[i - 1][j - 1] + substitution_cost(one[i - 1], other[j - 1])),
-                is_swap.then(|| costs[i - 2][j - 2] + TRANSPOSITION),
+                is_swap.then(|| costs[i - 2][j - 2] + TRANSPOSITION_COST),
             ];
             costs[i][j] = edits.into_iter().flatten().min().unwrap();
         }

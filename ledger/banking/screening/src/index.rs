@@ -7,8 +7,8 @@
 
 use crate::dictionary::VariantGroup;
 use crate::matcher::span_similarity;
-use crate::name::{Name, WordSpan};
-use crate::spelling::{SoundSketch, key_of};
+use crate::name::{PreparedName, WordSpan};
+use crate::spelling::{SoundSketch, hash_letters};
 use std::collections::HashMap;
 
 /// The number of words after which a [`SearchMemory`] forgets them, which bounds its size.
@@ -39,7 +39,7 @@ struct NameOutline {
 }
 
 impl NameOutline {
-    fn of(name: &Name) -> Self {
+    fn from_name(name: &PreparedName) -> Self {
         let add = |set: u32, word: &WordSpan| {
             set | word.spelling.text.bytes().next().map_or(0, |letter| 1 << (letter % 32))
         };
@@ -85,10 +85,10 @@ pub(crate) struct NameIndex {
 }
 
 impl NameIndex {
-    pub(crate) fn new<'a>(names: impl Iterator<Item = &'a Name>) -> Self {
+    pub(crate) fn new<'a>(names: impl Iterator<Item = &'a PreparedName>) -> Self {
         let (mut index, mut known) = (Self::default(), HashMap::new());
         for (position, name) in names.enumerate() {
-            index.outlines.push(NameOutline::of(name));
+            index.outlines.push(NameOutline::from_name(name));
             for span in &name.spans {
                 let identity =
                     (&span.spelling.text, span.spelling.lacks_vowels, span.words.is_power_of_two());
@@ -104,11 +104,14 @@ impl NameIndex {
         let by_key = if span.words.is_power_of_two() {
             &mut self.single_by_key
         } else {
-            self.joined_by_text.entry(key_of(span.spelling.text.as_bytes())).or_default().push(position);
+            self.joined_by_text
+                .entry(hash_letters(span.spelling.text.as_bytes()))
+                .or_default()
+                .push(position);
             &mut self.joined_by_key
         };
         for key in span.spelling.keys() {
-            by_key.entry(*key).or_default().push((position, span.spelling.sketch()));
+            by_key.entry(*key).or_default().push((position, span.spelling.sound_sketch()));
         }
         if let Some(group) = span.variant_group {
             self.by_variant_group.entry(group).or_default().push(position);
@@ -130,7 +133,7 @@ impl NameIndex {
         }
         if !span.words.is_power_of_two() {
             found.extend(
-                self.joined_by_text.get(&key_of(span.spelling.text.as_bytes())).into_iter().flatten(),
+                self.joined_by_text.get(&hash_letters(span.spelling.text.as_bytes())).into_iter().flatten(),
             );
         }
         found.sort_unstable();
@@ -140,7 +143,7 @@ impl NameIndex {
     }
 
     /// Returns the positions of the names that can match, in ascending order.
-    pub(crate) fn candidates(&self, name: &Name, memory: &mut SearchMemory) -> Vec<usize> {
+    pub(crate) fn candidates(&self, name: &PreparedName, memory: &mut SearchMemory) -> Vec<usize> {
         let SearchMemory { similar_spans, marked, touched } = memory;
         marked.resize(self.outlines.len(), [0; 2]);
         for span in &name.spans {
@@ -168,7 +171,7 @@ impl NameIndex {
                 mark(remembered.entry(span.spelling.text.clone()).or_insert(self.similar_spans(span)));
             }
         }
-        let outline = NameOutline::of(name);
+        let outline = NameOutline::from_name(name);
         let can_match = |listed: &usize| {
             let [own, theirs] = std::mem::take(&mut marked[*listed]);
             outline.can_match(own, self.outlines[*listed], theirs)

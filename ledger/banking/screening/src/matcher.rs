@@ -5,36 +5,36 @@
 //! costs little. If both names have such a word, they contradict each other.
 
 use crate::dictionary::{LegalForm, VariantGroup};
-use crate::name::{Name, WordRole, WordSpan};
-use crate::spelling::EQUAL;
+use crate::name::{PreparedName, WordRole, WordSpan};
+use crate::spelling::EQUAL_SIMILARITY;
 use serde::Serialize;
 use std::cmp::Reverse;
 
 /// The score of names that are equal apart from case, accents, punctuation, titles and word order.
-pub const SCORE_MAX: u32 = EQUAL;
+pub const SCORE_MAX: u32 = EQUAL_SIMILARITY;
 /// The lowest score at which two names match.
 pub const MATCH_SCORE: u32 = 750;
 
 /// The similarity of a name and its nickname or national variant.
-const VARIANT: u32 = 860;
+const VARIANT_SIMILARITY: u32 = 860;
 /// The similarity of a business word and its abbreviation or translation.
-const TRANSLATED: u32 = 950;
+const TRANSLATION_SIMILARITY: u32 = 950;
 /// The similarity of a name and its initial.
-const INITIAL: u32 = 700;
+const INITIAL_LETTER_SIMILARITY: u32 = 700;
 /// The similarity of words that differ by any one edit, if the rest of the names is strong evidence.
-const MISTYPED: u32 = 650;
+const TYPO_SIMILARITY: u32 = 650;
 /// The similarity below which two names of one short word each are different.
 const SHORT_NAME_SIMILARITY_MIN: u32 = 930;
 /// The deduction for words that one name writes apart and the other together.
-const JOINED: u32 = 15;
+const JOINED_WORDS_PENALTY: u32 = 15;
 /// The penalty if each name has a word or a number that the other lacks.
-const CONTRADICTION: u32 = 450;
+const CONTRADICTION_PENALTY: u32 = 450;
 /// The penalty for a difference that makes a match unlikely by itself.
-const MAJOR: u32 = 300;
+const MAJOR_PENALTY: u32 = 300;
 /// The penalty for a middle name, an optional word or a generation that only one name has.
-const MINOR: u32 = 80;
+const MINOR_PENALTY: u32 = 80;
 /// The penalty for an initial, a particle or a legal form that only one name has.
-const SLIGHT: u32 = 20;
+const SLIGHT_PENALTY: u32 = 20;
 
 /// The result of Verification of Payee.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -50,7 +50,7 @@ pub enum PayeeMatch {
 
 impl PayeeMatch {
     /// Classifies a [`score`].
-    pub fn of(score: u32) -> Self {
+    pub fn from_score(score: u32) -> Self {
         match score {
             SCORE_MAX => Self::Match,
             MATCH_SCORE.. => Self::CloseMatch,
@@ -61,7 +61,7 @@ impl PayeeMatch {
 
 /// Compares the name that a payer entered with the name of the account holder.
 pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
-    PayeeMatch::of(score(&Name::new(entered), &Name::new(account_holder)))
+    PayeeMatch::from_score(match_score(&PreparedName::new(entered), &PreparedName::new(account_holder)))
 }
 
 fn are_variants(one: &WordSpan, other: &WordSpan) -> bool {
@@ -79,11 +79,11 @@ fn may_be_mistyped(one: &WordSpan, other: &WordSpan) -> bool {
 /// Returns the similarity of two spans, unless they are different words. Initials are not considered.
 pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
     if !one.words.is_power_of_two() && !other.words.is_power_of_two() {
-        return (one.spelling.text == other.spelling.text).then_some(EQUAL - JOINED);
+        return (one.spelling.text == other.spelling.text).then_some(EQUAL_SIMILARITY - JOINED_WORDS_PENALTY);
     }
     let as_variants = one.variant_group.filter(|_| are_variants(one, other)).map(|group| match group {
-        VariantGroup::Personal(_) => VARIANT,
-        VariantGroup::Business(_) => TRANSLATED,
+        VariantGroup::Personal(_) => VARIANT_SIMILARITY,
+        VariantGroup::Business(_) => TRANSLATION_SIMILARITY,
     });
     let similarity =
         one.spelling.similarity(&other.spelling, may_be_mistyped(one, other)).max(as_variants)?;
@@ -91,32 +91,33 @@ pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
         return Some(similarity);
     }
     // A long string allows many edits, so joined words must be closer.
-    (similarity >= 880).then_some(similarity - JOINED)
+    (similarity >= 880).then_some(similarity - JOINED_WORDS_PENALTY)
 }
 
 /// A span of each name, with their similarity.
 type SpanPair<'a> = (u32, [&'a WordSpan; 2]);
 
 /// Returns whether two spans are Chinese syllables. Pinyin is a standard, so these have no spelling variants.
-fn are_pinyin(names: [&Name; 2], spans: [&WordSpan; 2]) -> bool {
+fn are_pinyin(names: [&PreparedName; 2], spans: [&WordSpan; 2]) -> bool {
     (0..2).all(|side| names[side].is_chinese && spans[side].spelling.is_pinyin)
 }
 
 /// Returns whether a span of several words resembles `other` only because an initial or a short word disappears in it.
-fn hides_word(name: &Name, span: &WordSpan, other: &WordSpan) -> bool {
+fn hides_word(name: &PreparedName, span: &WordSpan, other: &WordSpan) -> bool {
     let mut parts = name.words().iter().filter(|word| word.words & span.words != 0);
     !span.words.is_power_of_two()
         && parts.any(|word| word.spelling.text.len() == 1 || word.spelling.text == other.spelling.text)
 }
 
 /// Returns all pairs of similar spans.
-fn similar_pairs(names: [&Name; 2]) -> Vec<SpanPair<'_>> {
+fn similar_pairs(names: [&PreparedName; 2]) -> Vec<SpanPair<'_>> {
     let mut pairs = Vec::new();
     for one in &names[0].spans {
         for other in &names[1].spans {
             // Without its vowels, nearly any word resembles some Chinese syllables.
-            let is_unreadable =
-                |span: &WordSpan, other: &Name| span.spelling.lacks_vowels && !other.ideographs.is_empty();
+            let is_unreadable = |span: &WordSpan, other: &PreparedName| {
+                span.spelling.lacks_vowels && !other.ideographs.is_empty()
+            };
             if one.spelling.lacks_vowels != other.spelling.lacks_vowels
                 && (is_unreadable(one, names[1]) || is_unreadable(other, names[0]))
             {
@@ -132,7 +133,7 @@ fn similar_pairs(names: [&Name; 2]) -> Vec<SpanPair<'_>> {
                 if !are_variants(one, other) {
                     continue;
                 }
-                similarity = similarity.min(VARIANT);
+                similarity = similarity.min(VARIANT_SIMILARITY);
             }
             pairs.push((similarity, [one, other]));
         }
@@ -142,15 +143,15 @@ fn similar_pairs(names: [&Name; 2]) -> Vec<SpanPair<'_>> {
 
 /// The words that have a partner so far, as a bit mask for each name, and the sums for their mean similarity.
 #[derive(Default)]
-struct Pairing {
+struct WordPairing {
     paired: [u32; 2],
     weighted_similarity: u32,
     weight: u32,
 }
 
-impl Pairing {
+impl WordPairing {
     /// Pairs two spans, unless one of their words has a partner already.
-    fn add(&mut self, spans: [&WordSpan; 2], similarity: u32, weight: u32) {
+    fn pair_if_unpaired(&mut self, spans: [&WordSpan; 2], similarity: u32, weight: u32) {
         if self.paired[0] & spans[0].words == 0 && self.paired[1] & spans[1].words == 0 {
             self.paired = [self.paired[0] | spans[0].words, self.paired[1] | spans[1].words];
             self.weighted_similarity += similarity * weight;
@@ -159,7 +160,11 @@ impl Pairing {
     }
 
     /// Pairs similar words greedily: the most similar first, or the longest first.
-    fn of_words(names: [&Name; 2], mut candidates: Vec<SpanPair<'_>>, longest_first: bool) -> Self {
+    fn pair_greedily(
+        names: [&PreparedName; 2],
+        mut candidates: Vec<SpanPair<'_>>,
+        longest_first: bool,
+    ) -> Self {
         let length = |spans: &[&WordSpan; 2]| spans[0].words.count_ones() + spans[1].words.count_ones();
         candidates.sort_by_key(|(similarity, spans)| {
             Reverse((if longest_first { length(spans) } else { 0 }, *similarity))
@@ -167,16 +172,16 @@ impl Pairing {
         let mut pairing = Self::default();
         for (similarity, spans) in candidates {
             let is_significant = (0..2).any(|side| names[side].significant_words(spans[side].words) > 0);
-            pairing.add(spans, similarity, if is_significant { 2 * length(&spans) } else { 1 });
+            pairing.pair_if_unpaired(spans, similarity, if is_significant { 2 * length(&spans) } else { 1 });
         }
         pairing
     }
 
     /// Pairs one word of each name that may be a typing error, if the rest of the names is strong evidence.
-    fn add_mistyped_word(&mut self, names: [&Name; 2]) {
+    fn add_mistyped_word(&mut self, names: [&PreparedName; 2]) {
         // One equal word is enough for a misspelling of a known name.
-        let is_half_equal =
-            names.iter().all(|name| name.roles.len() == 2) && self.weighted_similarity == EQUAL * self.weight;
+        let is_half_equal = names.iter().all(|name| name.roles.len() == 2)
+            && self.weighted_similarity == EQUAL_SIMILARITY * self.weight;
         let is_known = |span: &WordSpan| span.is_common_name || span.variant_group.is_some();
         let shared = |side: usize| names[side].significant_words(self.paired[side]);
         let only_unpaired = |side: usize| {
@@ -190,12 +195,12 @@ impl Pairing {
             && (shared(0).min(shared(1)) >= 2 || is_known(one) != is_known(other))
             && one.spelling.is_one_edit_from(&other.spelling)
         {
-            self.add([one, other], MISTYPED, 4);
+            self.pair_if_unpaired([one, other], TYPO_SIMILARITY, 4);
         }
     }
 
     /// Pairs the initials of one name with words of the other. "JF" counts as two initials.
-    fn add_initials(&mut self, names: [&Name; 2], side: usize) {
+    fn add_initials(&mut self, names: [&PreparedName; 2], side: usize) {
         let words = |side: usize| names[side].words();
         for short in words(side).iter().filter(|span| span.is_initials()) {
             let letters = short.spelling.text.as_bytes();
@@ -207,38 +212,46 @@ impl Pairing {
                         .eq(letters.iter().copied())
             });
             if let Some(full) = full {
-                self.add(if side == 0 { [short, full] } else { [full, short] }, INITIAL, 2);
+                self.pair_if_unpaired(
+                    if side == 0 { [short, full] } else { [full, short] },
+                    INITIAL_LETTER_SIMILARITY,
+                    2,
+                );
             }
         }
     }
 }
 
 /// Returns the penalty for the words that have no partner.
-fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
+fn word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
     let is_organisation = names[0].is_organisation || names[1].is_organisation;
     let shared = (0..2).map(|side| names[side].significant_words(paired[side])).min().unwrap_or(0);
-    let has_more = |side: usize| names[side].roles_of(!paired[side]).any(|role| role != WordRole::Particle);
+    let has_more =
+        |side: usize| names[side].selected_word_roles(!paired[side]).any(|role| role != WordRole::Particle);
     // An initial with a partner is evidence too.
-    let pairs = (0..2)
-        .map(|side| names[side].roles_of(paired[side]).filter(|role| *role != WordRole::Particle).count());
+    let pairs = (0..2).map(|side| {
+        names[side].selected_word_roles(paired[side]).filter(|role| *role != WordRole::Particle).count()
+    });
     let is_identified = !is_organisation && pairs.min() >= Some(2);
     let cost = |role: WordRole| match role {
-        WordRole::Particle => SLIGHT,
-        WordRole::Initial if is_organisation => MAJOR,
-        WordRole::Initial if shared >= 2 => SLIGHT,
-        WordRole::Optional => MINOR,
-        WordRole::Distinctive if is_identified => MINOR,
-        WordRole::Distinctive if shared >= 4 => 2 * MINOR,
-        WordRole::Business if shared >= 3 => 2 * MINOR,
-        WordRole::Initial | WordRole::Distinctive | WordRole::Business => MAJOR,
+        WordRole::Particle => SLIGHT_PENALTY,
+        WordRole::Initial if is_organisation => MAJOR_PENALTY,
+        WordRole::Initial if shared >= 2 => SLIGHT_PENALTY,
+        WordRole::Optional => MINOR_PENALTY,
+        WordRole::Distinctive if is_identified => MINOR_PENALTY,
+        WordRole::Distinctive if shared >= 4 => 2 * MINOR_PENALTY,
+        WordRole::Business if shared >= 3 => 2 * MINOR_PENALTY,
+        WordRole::Initial | WordRole::Distinctive | WordRole::Business => MAJOR_PENALTY,
     };
     let missing = |side: usize| !paired[side] & !names[side].remarks;
     let has_remark = (0..2).any(|side| names[side].remarks & !paired[side] != 0);
-    let unpaired = (0..2).flat_map(|side| names[side].roles_of(missing(side))).map(cost).sum::<u32>()
-        + if has_remark { MINOR } else { 0 };
+    let unpaired =
+        (0..2).flat_map(|side| names[side].selected_word_roles(missing(side))).map(cost).sum::<u32>()
+            + if has_remark { MINOR_PENALTY } else { 0 };
     // A long personal name is often shortened by several words at once.
     let omitted = (0..2).map(|side| names[side].significant_words(missing(side))).sum::<u32>();
-    let discount = if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR / 2 } else { 0 };
+    let discount =
+        if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR_PENALTY / 2 } else { 0 };
     // A Chinese name has no middle name: another syllable makes it another name.
     let has_other_syllable = |side: usize| {
         let is_other = |word: &WordSpan| word.words & paired[side] == 0 && word.spelling.is_pinyin;
@@ -248,38 +261,38 @@ fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
             && names[side].words().iter().any(is_other)
     };
     let is_contradiction = (has_more(0) && has_more(1)) || has_other_syllable(0) || has_other_syllable(1);
-    unpaired - discount + if is_contradiction { CONTRADICTION } else { 0 }
+    unpaired - discount + if is_contradiction { CONTRADICTION_PENALTY } else { 0 }
 }
 
 /// Returns the penalty for different numbers, legal forms and Chinese characters.
-fn attribute_penalty([one, other]: [&Name; 2]) -> u32 {
+fn attribute_penalty([one, other]: [&PreparedName; 2]) -> u32 {
     let is_person =
-        |name: &Name| !name.is_organisation && name.roles.len() > 1 && name.words()[0].is_common_name;
+        |name: &PreparedName| !name.is_organisation && name.roles.len() > 1 && name.words()[0].is_common_name;
     let is_generation =
         |number: &String| ["jr", "sr"].contains(&&**number) || (is_person(one) && is_person(other));
     let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
         _ if one.numbers == other.numbers => 0,
-        (false, false) => CONTRADICTION,
-        _ if one.numbers.iter().chain(&other.numbers).all(is_generation) => MINOR,
-        _ => MAJOR,
+        (false, false) => CONTRADICTION_PENALTY,
+        _ if one.numbers.iter().chain(&other.numbers).all(is_generation) => MINOR_PENALTY,
+        _ => MAJOR_PENALTY,
     };
     let is_compatible = |form: &LegalForm| other.legal_forms.iter().any(|other| form.is_compatible(*other));
     let forms = match (one.legal_forms.is_empty(), other.legal_forms.is_empty()) {
         _ if one.legal_forms == other.legal_forms => 0,
-        (false, false) if !one.legal_forms.iter().any(is_compatible) => MAJOR,
-        _ => SLIGHT,
+        (false, false) if !one.legal_forms.iter().any(is_compatible) => MAJOR_PENALTY,
+        _ => SLIGHT_PENALTY,
     };
     // Different characters may be the traditional and the simplified form, so they only rule out equality.
     let are_homophones =
         !one.ideographs.is_empty() && !other.ideographs.is_empty() && one.ideographs != other.ideographs;
-    numbers + forms + if are_homophones { MINOR } else { 0 }
+    numbers + forms + if are_homophones { MINOR_PENALTY } else { 0 }
 }
 
-fn pairing_score(names: [&Name; 2], mut pairing: Pairing) -> u32 {
+fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
     // Initials and particles alone identify nobody, unless they are the whole name.
     let has_evidence = |side: usize| {
         names[side].significant_words(pairing.paired[side]) > 0
-            || names[side].roles_of(!pairing.paired[side]).next().is_none()
+            || names[side].selected_word_roles(!pairing.paired[side]).next().is_none()
     };
     if pairing.weight == 0 || !has_evidence(0) || !has_evidence(1) {
         return 0;
@@ -290,16 +303,17 @@ fn pairing_score(names: [&Name; 2], mut pairing: Pairing) -> u32 {
         pairing.add_initials(names, 1);
     }
     let similarity = pairing.weighted_similarity / pairing.weight;
-    let is_short = |name: &Name| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
+    let is_short = |name: &PreparedName| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
     let is_weak = similarity < SHORT_NAME_SIMILARITY_MIN && names.into_iter().all(is_short);
-    let penalty =
-        word_penalty(names, pairing.paired) + attribute_penalty(names) + if is_weak { MAJOR } else { 0 };
+    let penalty = word_penalty(names, pairing.paired)
+        + attribute_penalty(names)
+        + if is_weak { MAJOR_PENALTY } else { 0 };
     similarity.saturating_sub(penalty)
 }
 
 /// Returns how likely two names are to denote the same person or organisation, from 0 to [`SCORE_MAX`]. They match
 /// from [`MATCH_SCORE`].
-pub fn score(one: &Name, other: &Name) -> u32 {
+pub fn match_score(one: &PreparedName, other: &PreparedName) -> u32 {
     // A fixed order makes ties between pairings independent of the order of the arguments.
     let is_ordered = one
         .spans
@@ -309,7 +323,10 @@ pub fn score(one: &Name, other: &Name) -> u32 {
     let names = if is_ordered { [one, other] } else { [other, one] };
     let pairs = similar_pairs(names);
     let has_joined = pairs.iter().flat_map(|(_, spans)| spans).any(|span| !span.words.is_power_of_two());
-    let longest_first =
-        if has_joined { pairing_score(names, Pairing::of_words(names, pairs.clone(), true)) } else { 0 };
-    longest_first.max(pairing_score(names, Pairing::of_words(names, pairs, false)))
+    let longest_first = if has_joined {
+        pairing_score(names, WordPairing::pair_greedily(names, pairs.clone(), true))
+    } else {
+        0
+    };
+    longest_first.max(pairing_score(names, WordPairing::pair_greedily(names, pairs, false)))
 }

@@ -2,7 +2,7 @@
 
 use crate::dictionary::{self, LegalForm, VariantGroup};
 use crate::spelling::Spelling;
-use crate::words::{RawWord, WORDS_MAX, is_ideograph, split};
+use crate::words::{RawWord, WORDS_MAX, is_ideograph, split_into_words};
 
 /// The largest number of adjacent words that another spelling may write as one.
 const JOINED_WORDS_MAX: usize = 4;
@@ -33,7 +33,7 @@ pub(crate) struct WordSpan {
 
 /// The name of a person or an organisation, prepared for comparison.
 #[derive(Clone, Debug)]
-pub struct Name {
+pub struct PreparedName {
     pub(crate) roles: Vec<WordRole>,
     /// The single words in order, followed by the joined ones.
     pub(crate) spans: Vec<WordSpan>,
@@ -102,7 +102,7 @@ fn take_numbers(words: &mut Vec<RawWord>, is_organisation: bool) -> Vec<String> 
         if !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return Some(digits.trim_start_matches('0').to_owned());
         }
-        dictionary::number(&word.text, is_organisation && index > 0).map(str::to_owned)
+        dictionary::number_word_digits(&word.text, is_organisation && index > 0).map(str::to_owned)
     };
     let found: Vec<Option<String>> = words.iter().enumerate().map(digits).collect();
     if found.iter().all(Option::is_some) {
@@ -129,7 +129,7 @@ fn drop_acronym(words: &mut Vec<RawWord>) {
     }
 }
 
-fn role_of(word: &RawWord) -> WordRole {
+fn word_role(word: &RawWord) -> WordRole {
     match dictionary::business_word(&word.text) {
         Some(full) if dictionary::is_optional(full) => WordRole::Optional,
         Some(_) => WordRole::Business,
@@ -141,7 +141,7 @@ fn role_of(word: &RawWord) -> WordRole {
     }
 }
 
-fn spans_of(words: &[RawWord]) -> Vec<WordSpan> {
+fn build_word_spans(words: &[RawWord]) -> Vec<WordSpan> {
     let mut spans = Vec::with_capacity(JOINED_WORDS_MAX * words.len());
     for length in 1..=JOINED_WORDS_MAX {
         for (first, joined) in words.windows(length).enumerate() {
@@ -171,10 +171,10 @@ impl WordSpan {
     }
 }
 
-impl Name {
+impl PreparedName {
     /// Prepares a name. Only its first 24 words count.
     pub fn new(text: &str) -> Self {
-        let mut words = split(text);
+        let mut words = split_into_words(text);
         let legal_forms = take_legal_forms(&mut words, matches!(text.trim_end().as_bytes(), [.., b'/', _]));
         drop_acronym(&mut words);
         let is_title = |(index, word): &(usize, &RawWord)| {
@@ -195,7 +195,7 @@ impl Name {
             words.pop();
         }
         let numbers = take_numbers(&mut words, is_organisation);
-        let mut roles: Vec<WordRole> = words.iter().map(role_of).collect();
+        let mut roles: Vec<WordRole> = words.iter().map(word_role).collect();
         // "Le" and "Di" are particles only next to a longer name.
         if roles.len() <= 2 && !is_organisation {
             let is_article = |word: &RawWord| ["al", "el", "the"].contains(&word.text.as_str());
@@ -205,7 +205,7 @@ impl Name {
                 }
             }
         }
-        let spans = spans_of(&words);
+        let spans = build_word_spans(&words);
         let pinyin_words = spans[..roles.len()].iter().filter(|span| span.spelling.is_pinyin).count();
         let mut ideographs: Vec<char> =
             text.chars().filter(|character| is_ideograph(*character)).take(WORDS_MAX).collect();
@@ -242,7 +242,7 @@ impl Name {
     }
 
     /// Returns the roles of the words that a bit mask selects.
-    pub(crate) fn roles_of(&self, words: u32) -> impl Iterator<Item = WordRole> {
+    pub(crate) fn selected_word_roles(&self, words: u32) -> impl Iterator<Item = WordRole> {
         (0..).zip(&self.roles).filter(move |(index, _)| words >> index & 1 == 1).map(|(_, role)| *role)
     }
 

@@ -2,8 +2,8 @@
 
 use crate::index::{NameIndex, SearchMemory};
 use crate::lists::{ListError, SanctionsList};
-use crate::matcher::{MATCH_SCORE, SCORE_MAX, score};
-use crate::name::Name;
+use crate::matcher::{MATCH_SCORE, SCORE_MAX, match_score};
+use crate::name::PreparedName;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -45,7 +45,7 @@ pub struct ScreeningResult {
 }
 
 struct IndexedName {
-    name: Name,
+    name: PreparedName,
     /// The positions of the list, of the entry in it, and of the name in the entry.
     position: (usize, usize, usize),
 }
@@ -72,7 +72,7 @@ impl Screener {
         for (list_index, list) in lists.iter().enumerate() {
             for (entry_index, entry) in list.entries.iter().enumerate() {
                 names.extend(entry.names.iter().enumerate().map(|(name_index, listed)| IndexedName {
-                    name: Name::new(&listed.text),
+                    name: PreparedName::new(&listed.text),
                     position: (list_index, entry_index, name_index),
                 }));
             }
@@ -90,7 +90,7 @@ impl Screener {
     pub fn screen(&self, text: &str) -> ScreeningResult {
         let idle = || self.idle_memory.lock().unwrap_or_else(PoisonError::into_inner);
         let mut memory = idle().pop().unwrap_or_default();
-        let result = self.screen_with(text, &mut memory);
+        let result = self.screen_with_memory(text, &mut memory);
         idle().push(memory);
         result
     }
@@ -101,15 +101,15 @@ impl Screener {
         texts: impl IntoIterator<Item = &'a str>,
     ) -> impl Iterator<Item = ScreeningResult> {
         let mut memory = SearchMemory::default();
-        texts.into_iter().map(move |text| self.screen_with(text, &mut memory))
+        texts.into_iter().map(move |text| self.screen_with_memory(text, &mut memory))
     }
 
-    fn screen_with(&self, text: &str, memory: &mut SearchMemory) -> ScreeningResult {
-        let name = Name::new(text);
+    fn screen_with_memory(&self, text: &str, memory: &mut SearchMemory) -> ScreeningResult {
+        let name = PreparedName::new(text);
         if name.is_empty() {
             return ScreeningResult { outcome: ScreeningOutcome::Review, hits: Vec::new() };
         }
-        self.decide(
+        self.evaluate_candidates(
             &name,
             self.index.candidates(&name, memory).into_iter().map(|position| &self.names[position]),
         )
@@ -118,17 +118,21 @@ impl Screener {
     /// Screens a name without the index.
     #[cfg(test)]
     pub(crate) fn screen_exhaustively(&self, text: &str) -> ScreeningResult {
-        self.decide(&Name::new(text), self.names.iter())
+        self.evaluate_candidates(&PreparedName::new(text), self.names.iter())
     }
 
-    fn decide<'a>(&self, name: &Name, candidates: impl Iterator<Item = &'a IndexedName>) -> ScreeningResult {
+    fn evaluate_candidates<'a>(
+        &self,
+        name: &PreparedName,
+        candidates: impl Iterator<Item = &'a IndexedName>,
+    ) -> ScreeningResult {
         let mut best_by_entry = BTreeMap::<(usize, usize), ListHit>::new();
         for candidate in candidates {
             let (list_index, entry_index, name_index) = candidate.position;
             let list = &self.lists[list_index];
             let entry = &list.entries[entry_index];
             let listed = &entry.names[name_index];
-            let score = score(name, &candidate.name);
+            let score = match_score(name, &candidate.name);
             let outcome = match (score, listed.is_weak) {
                 (SCORE_MAX, false) => ScreeningOutcome::Block,
                 (SCORE_MAX, true) | (MATCH_SCORE.., false) => ScreeningOutcome::Review,

@@ -7,14 +7,16 @@
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
-use crate::distance::{COST_MAX, TRANSPOSITION, TYPO, distance, is_vowel, substitution_cost};
+use crate::distance::{
+    COST_MAX, TRANSPOSITION_COST, TYPO_COST, is_vowel, substitution_cost, weighted_edit_distance,
+};
 use crate::pinyin::is_pinyin;
 use std::sync::LazyLock;
 
 /// The similarity of equal words.
-pub(crate) const EQUAL: u32 = 1_000;
+pub(crate) const EQUAL_SIMILARITY: u32 = 1_000;
 /// The similarity of words that differ only by convention, such as Chaikovsky and Tschaikowski.
-const SAME_SOUND: u32 = 960;
+const SAME_SOUND_SIMILARITY: u32 = 960;
 /// The similarity of words with equal consonants, if one was written without vowels.
 const SAME_CONSONANTS: u32 = 900;
 /// The length of the shortest word in which two letters may be swapped.
@@ -111,10 +113,10 @@ const fn letter_bit(letter: u8) -> u32 {
 }
 
 impl SoundShape {
-    fn of(sound: &[u8], lacks_vowels: bool) -> Self {
+    fn from_sound(sound: &[u8], lacks_vowels: bool) -> Self {
         static REPLACEMENTS: LazyLock<Vec<u32>> = LazyLock::new(|| {
             let replacements = |letter| {
-                (0..128).filter(move |other| substitution_cost(letter, *other) < TYPO).map(letter_bit)
+                (0..128).filter(move |other| substitution_cost(letter, *other) < TYPO_COST).map(letter_bit)
             };
             (0..=u8::MAX).map(|letter| replacements(letter).fold(0, |set, bit| set | bit)).collect()
         });
@@ -132,7 +134,7 @@ impl SoundShape {
             0..=3 => 20,
             4 => 45,
             5 => 70,
-            6 | 7 => TYPO,
+            6 | 7 => TYPO_COST,
             8 | 9 => 130,
             _ => COST_MAX,
         }
@@ -156,7 +158,7 @@ impl SoundShape {
                 let bound = |one: Self, other: Self| {
                     let typos = (one.letters & !other.replacements & !WEAK_LETTERS).count_ones();
                     let edits = (one.letters & !other.letters).count_ones();
-                    TYPO * typos + 20 * (edits - typos)
+                    TYPO_COST * typos + 20 * (edits - typos)
                 };
                 let difference = u32::from(self.length.abs_diff(other.length));
                 difference <= 3
@@ -166,7 +168,7 @@ impl SoundShape {
     }
 }
 
-pub(crate) fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
+pub(crate) fn phonetic_form(text: &str, lacks_vowels: bool) -> Vec<u8> {
     let (mut sound, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     while let Some((&letter, after)) = rest.split_first() {
         let digraphs = if b"cdegkopqstuxyz".contains(&letter) { DIGRAPHS.as_slice() } else { &[] };
@@ -193,7 +195,7 @@ pub(crate) fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
 }
 
 /// Returns the consonant classes that a sound can belong to. "-" stands for a vowel.
-fn classes_of(letter: u8) -> &'static [u8] {
+fn consonant_classes(letter: u8) -> &'static [u8] {
     match letter {
         b'j' => b"ks-",
         b'C' => b"shk",
@@ -212,15 +214,16 @@ fn classes_of(letter: u8) -> &'static [u8] {
 
 /// Visits the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
 fn for_each_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
-    const AMBIGUOUS: [u8; 5] = *b"jCwZB";
-    let counts = AMBIGUOUS.map(|letter| if sound.contains(&letter) { classes_of(letter).len() } else { 1 });
+    const AMBIGUOUS_LETTERS: [u8; 5] = *b"jCwZB";
+    let counts = AMBIGUOUS_LETTERS
+        .map(|letter| if sound.contains(&letter) { consonant_classes(letter).len() } else { 1 });
     let mut skeleton = Vec::with_capacity(sound.len());
     for reading in 0..counts.iter().product() {
         skeleton.clear();
         for &letter in sound {
-            let choice = (AMBIGUOUS.iter().position(|ambiguous| *ambiguous == letter))
+            let choice = (AMBIGUOUS_LETTERS.iter().position(|ambiguous| *ambiguous == letter))
                 .map_or(0, |digit| reading / counts[..digit].iter().product::<usize>() % counts[digit]);
-            let class = classes_of(letter).get(choice).copied().unwrap_or(letter);
+            let class = consonant_classes(letter).get(choice).copied().unwrap_or(letter);
             if class != b'-' && skeleton.last() != Some(&class) {
                 skeleton.push(class);
             }
@@ -233,7 +236,7 @@ fn for_each_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
 }
 
 /// Returns the FNV-1a hash of some letters, mixed so that all of its bits depend on all of them.
-pub(crate) fn key_of<'a>(letters: impl IntoIterator<Item = &'a u8>) -> u64 {
+pub(crate) fn hash_letters<'a>(letters: impl IntoIterator<Item = &'a u8>) -> u64 {
     let step = |hash: u64, letter: &u8| (hash ^ u64::from(*letter)).wrapping_mul(0x0100_0000_01b3);
     let hash = letters.into_iter().fold(0xcbf2_9ce4_8422_2325, step).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     hash ^ hash >> 32
@@ -289,7 +292,7 @@ fn differ_in_gender(one: &str, other: &str) -> bool {
 impl Spelling {
     /// Prepares a word. Several words that are joined get no keys for a missing consonant, which keeps the index small.
     pub(crate) fn new(text: String, lacks_vowels: bool, is_joined: bool) -> Self {
-        let sound = sound_of(&text, lacks_vowels);
+        let sound = phonetic_form(&text, lacks_vowels);
         let (mut keys, mut shortened) = (Vec::new(), Vec::new());
         let add = |keys: &mut Vec<u64>, key: u64| {
             if !keys.contains(&key) {
@@ -297,9 +300,10 @@ impl Spelling {
             }
         };
         for_each_skeleton(&sound, |skeleton| {
-            add(&mut keys, key_of(skeleton));
+            add(&mut keys, hash_letters(skeleton));
             if !is_joined && skeleton.len() >= FUZZY_SKELETON_MIN {
-                let without = |index: usize| key_of(skeleton[..index].iter().chain(&skeleton[index + 1..]));
+                let without =
+                    |index: usize| hash_letters(skeleton[..index].iter().chain(&skeleton[index + 1..]));
                 shortened.extend((0..skeleton.len()).map(without));
             }
         });
@@ -307,13 +311,13 @@ impl Spelling {
         for key in shortened {
             add(&mut keys, key);
         }
-        let letters_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(key_of(&[letter])));
+        let letters_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(hash_letters(&[letter])));
         if !is_joined && text.len() >= SWAPPED_LETTERS_MIN {
             add(&mut keys, letters_key);
         }
         let key_bits = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
-        let shape = SoundShape::of(&sound, lacks_vowels);
+        let shape = SoundShape::from_sound(&sound, lacks_vowels);
         Self { text, lacks_vowels, is_pinyin, sound, shape, keys, skeleton_count, letters_key, key_bits }
     }
 
@@ -322,7 +326,7 @@ impl Spelling {
         &self.keys
     }
 
-    pub(crate) fn sketch(&self) -> SoundSketch {
+    pub(crate) fn sound_sketch(&self) -> SoundSketch {
         SoundSketch {
             shape: self.shape,
             sound: std::array::from_fn(|index| self.sound.get(index).copied().unwrap_or(0)),
@@ -331,7 +335,8 @@ impl Spelling {
 
     /// Returns `false` only if [`Self::similarity`] finds no similarity, or if another common key returns `true`.
     pub(crate) fn may_be_similar(&self, key: u64, other: &SoundSketch) -> bool {
-        let is_close = |sound| distance(&self.sound, sound, self.shape.cost_max(other.shape)).is_some();
+        let is_close =
+            |sound| weighted_edit_distance(&self.sound, sound, self.shape.cost_max(other.shape)).is_some();
         self.shape.may_be_similar(other.shape)
             && (self.lacks_vowels
                 || other.shape.lacks_vowels
@@ -339,7 +344,7 @@ impl Spelling {
                 || other.sound.get(..usize::from(other.shape.length)).is_none_or(is_close))
     }
 
-    fn skeletons(&self) -> &[u64] {
+    fn skeleton_keys(&self) -> &[u64] {
         &self.keys[..self.skeleton_count]
     }
 
@@ -367,21 +372,22 @@ impl Spelling {
             })
     }
 
-    /// Returns the similarity of two words, up to [`EQUAL`], or `None` if they are different words.
+    /// Returns the similarity of two words, up to [`EQUAL_SIMILARITY`], or `None` if they are different words.
     pub(crate) fn similarity(&self, other: &Self, may_be_mistyped: bool) -> Option<u32> {
         if self.key_bits & other.key_bits == 0 {
             return None;
         }
         if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
-            return Some(EQUAL);
+            return Some(EQUAL_SIMILARITY);
         }
         if self.lacks_vowels != other.lacks_vowels {
             let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
-            let is_shared = self.skeletons().iter().any(|skeleton| other.skeletons().contains(skeleton));
+            let is_shared =
+                self.skeleton_keys().iter().any(|skeleton| other.skeleton_keys().contains(skeleton));
             return (is_shared && can_be_read_as(&written.sound, &spoken.sound)).then_some(SAME_CONSONANTS);
         }
         if self.lacks_vowels {
-            return (self.sound == other.sound).then_some(SAME_SOUND);
+            return (self.sound == other.sound).then_some(SAME_SOUND_SIMILARITY);
         }
         let (shorter, longer) =
             (self.sound.len().min(other.sound.len()), self.sound.len().max(other.sound.len()));
@@ -389,16 +395,16 @@ impl Spelling {
             return None;
         }
         if self.sound == other.sound {
-            return Some(SAME_SOUND);
+            return Some(SAME_SOUND_SIMILARITY);
         }
         let length = u32::try_from(longer).unwrap_or(u32::MAX);
         let may_be_swapped =
             may_be_mistyped && [self, other].iter().all(|word| word.keys.contains(&self.letters_key));
         if may_be_swapped && self.has_letters_swapped(other) && self.shape.may_be_similar(other.shape) {
-            return Some(SAME_SOUND - TRANSPOSITION * 10 / length);
+            return Some(SAME_SOUND_SIMILARITY - TRANSPOSITION_COST * 10 / length);
         }
         let cost_max = if may_be_mistyped { self.shape.cost_max(other.shape) } else { CONVENTION_COST_MAX };
-        let cost = distance(&self.sound, &other.sound, cost_max)?;
-        (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND - cost * 10 / length)
+        let cost = weighted_edit_distance(&self.sound, &other.sound, cost_max)?;
+        (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND_SIMILARITY - cost * 10 / length)
     }
 }

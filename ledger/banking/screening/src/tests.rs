@@ -2,12 +2,12 @@
 
 use crate::spelling::Spelling;
 use crate::{
-    ListError, ListFormat, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
-    verify_payee,
+    ListError, ListFormat, MATCH_SCORE, PayeeMatch, PreparedName, SanctionsList, Screener, ScreeningOutcome,
+    match_score, verify_payee,
 };
-use fen_tabular::{Table, TableConfig};
+use fen_tabular::{TableConfig, TableReader};
 
-const UN: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
+const SAMPLE_UN_LIST: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <CONSOLIDATED_LIST dateGenerated="2026-01-01T00:00:00Z"><INDIVIDUALS><INDIVIDUAL>
   <DATAID>1</DATAID><FIRST_NAME>TARIQ</FIRST_NAME><SECOND_NAME>SALIM</SECOND_NAME><THIRD_NAME/>
   <REFERENCE_NUMBER>XXi.001</REFERENCE_NUMBER><NAME_ORIGINAL_SCRIPT>طارق سليم</NAME_ORIGINAL_SCRIPT>
@@ -18,18 +18,18 @@ const UN: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
   <ENTITY_ALIAS><QUALITY>a.k.a.</QUALITY><ALIAS_NAME>Notos Lines; Euros Lines</ALIAS_NAME></ENTITY_ALIAS>
 </ENTITY></ENTITIES></CONSOLIDATED_LIST>"#;
 
-const OFAC: &str = r#"<sdnList xmlns="urn:example"><publshInformation><Record_Count>1</Record_Count></publshInformation>
+const SAMPLE_OFAC_LIST: &str = r#"<sdnList xmlns="urn:example"><publshInformation><Record_Count>1</Record_Count></publshInformation>
 <sdnEntry><uid>7</uid><firstName>Boris</firstName><lastName>VETROV</lastName><akaList>
   <aka><uid>8</uid><category>strong</category><lastName>WINDMANN</lastName><firstName>Bernd</firstName></aka>
 </akaList><idList><id><uid>9</uid></id></idList></sdnEntry></sdnList>"#;
 
 /// Returns the model-labelled pairs that state the matcher's rules. It must classify all of them correctly.
-fn pairs() -> Vec<(String, String, bool)> {
+fn labelled_pairs() -> Vec<(String, String, bool)> {
     read_pairs(include_bytes!("../pairs.csv"))
 }
 
 fn read_pairs(file: &'static [u8]) -> Vec<(String, String, bool)> {
-    let mut table = Table::open(file, &TableConfig::default()).unwrap();
+    let mut table = TableReader::open(file, &TableConfig::default()).unwrap();
     let mut pairs = Vec::new();
     while let Some(row) = table.next_row().unwrap() {
         pairs.push((row.cell(0).to_owned(), row.cell(1).to_owned(), row.cell(2) == "true"));
@@ -37,36 +37,39 @@ fn read_pairs(file: &'static [u8]) -> Vec<(String, String, bool)> {
     pairs
 }
 
-fn screener(files: &[&str]) -> Screener {
+fn test_screener(files: &[&str]) -> Screener {
     Screener::new(files.iter().map(|file| SanctionsList::parse(file.as_bytes()).unwrap()).collect()).unwrap()
 }
 
 #[test]
 fn labelled_pairs_are_classified_in_both_directions() {
     let mut wrong = Vec::new();
-    for (query, candidate, is_match) in pairs() {
-        let (one, other) = (Name::new(&query), Name::new(&candidate));
-        assert_eq!(score(&one, &other), score(&other, &one), "{query} / {candidate}");
-        assert_eq!(score(&one, &one), 1_000, "{query}");
-        if (score(&one, &other) >= MATCH_SCORE) != is_match {
-            wrong.push((query, candidate, score(&one, &other)));
+    for (query, candidate, is_match) in labelled_pairs() {
+        let (one, other) = (PreparedName::new(&query), PreparedName::new(&candidate));
+        assert_eq!(match_score(&one, &other), match_score(&other, &one), "{query} / {candidate}");
+        assert_eq!(match_score(&one, &one), 1_000, "{query}");
+        if (match_score(&one, &other) >= MATCH_SCORE) != is_match {
+            wrong.push((query, candidate, match_score(&one, &other)));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 /// The model-labelled pairs with which the matcher was tuned, and those that were written afterwards. Never tune with the latter.
-const EVALUATION: [(&str, &[u8]); 2] = [
+const EVALUATION_SETS: [(&str, &[u8]); 2] = [
     ("development", include_bytes!("../evaluation/development.csv")),
     ("held-out", include_bytes!("../evaluation/held-out.csv")),
 ];
 
 #[test]
 fn accuracy_on_the_evaluation_pairs() {
-    for (name, file) in EVALUATION {
+    for (name, file) in EVALUATION_SETS {
         let (mut found, mut missed, mut false_alarms) = (0.0, 0.0, 0.0);
         for (query, candidate, is_match) in read_pairs(file) {
-            match (is_match, score(&Name::new(&query), &Name::new(&candidate)) >= MATCH_SCORE) {
+            match (
+                is_match,
+                match_score(&PreparedName::new(&query), &PreparedName::new(&candidate)) >= MATCH_SCORE,
+            ) {
                 (true, true) => found += 1.0,
                 (true, false) => missed += 1.0,
                 (false, true) => false_alarms += 1.0,
@@ -93,9 +96,9 @@ fn cpu_time() -> usize {
 
 /// Prints the cost of screening the names in `directory/names.txt` against `directory/list.csv`, and how many are not
 /// clear. Returns the screener and some of the names.
-fn measure(directory: &str) -> (Screener, Vec<String>) {
+fn benchmark_screening(directory: &str) -> (Screener, Vec<String>) {
     let read = |file: &str| std::fs::read_to_string(format!("{directory}/{file}")).unwrap();
-    let (screener, names) = (screener(&[&read("list.csv")]), read("names.txt"));
+    let (screener, names) = (test_screener(&[&read("list.csv")]), read("names.txt"));
     let (count, start) = (names.lines().count(), cpu_time());
     let alerts =
         screener.screen_all(names.lines()).filter(|result| result.outcome != ScreeningOutcome::Clear).count();
@@ -113,20 +116,20 @@ fn measure(directory: &str) -> (Screener, Vec<String>) {
 }
 
 fn screener_of_pairs() -> (Screener, Vec<String>) {
-    let matches = read_pairs(EVALUATION[0].1).into_iter().filter(|(.., is_match)| *is_match);
-    let pairs: Vec<_> = pairs().into_iter().chain(matches.step_by(3)).collect();
+    let matches = read_pairs(EVALUATION_SETS[0].1).into_iter().filter(|(.., is_match)| *is_match);
+    let pairs: Vec<_> = labelled_pairs().into_iter().chain(matches.step_by(3)).collect();
     let add_row = |list, (_, candidate, _): &(String, String, bool)| {
         format!("{list}\"{}\"\n", candidate.replace('"', ""))
     };
     let list = pairs.iter().fold("name\n".to_owned(), add_row);
-    (screener(&[&list]), pairs.into_iter().map(|(query, ..)| query).collect())
+    (test_screener(&[&list]), pairs.into_iter().map(|(query, ..)| query).collect())
 }
 
 /// With `FEN_SCREENING_DATA`, this test uses the files in that directory and also measures the index.
 #[test]
 fn index_finds_what_comparing_all_entries_finds() {
     let (screener, mut queries) = std::env::var("FEN_SCREENING_DATA")
-        .map_or_else(|_| screener_of_pairs(), |directory| measure(&directory));
+        .map_or_else(|_| screener_of_pairs(), |directory| benchmark_screening(&directory));
     // Also without the first word, and with the first word as an initial.
     for (first, rest) in queries.clone().iter().step_by(3).filter_map(|query| query.split_once(' ')) {
         queries.extend([rest.to_owned(), format!("{} {rest}", first.chars().next().unwrap())]);
@@ -138,10 +141,10 @@ fn index_finds_what_comparing_all_entries_finds() {
 
 #[test]
 fn sketches_never_rule_out_similar_words() {
-    let words: Vec<_> = pairs()
+    let words: Vec<_> = labelled_pairs()
         .iter()
         .flat_map(|(one, other, _)| [one, other])
-        .flat_map(|name| Name::new(name).spans)
+        .flat_map(|name| PreparedName::new(name).spans)
         .collect();
     let mut seed = 1_usize;
     let mut below = |bound: usize| {
@@ -161,7 +164,7 @@ fn sketches_never_rule_out_similar_words() {
             similar += 1;
             let mut common_keys = word.spelling.keys().iter().filter(|key| edited.keys().contains(key));
             assert!(
-                common_keys.any(|key| word.spelling.may_be_similar(*key, &edited.sketch())),
+                common_keys.any(|key| word.spelling.may_be_similar(*key, &edited.sound_sketch())),
                 "{} / {}",
                 word.spelling.text,
                 edited.text
@@ -173,7 +176,7 @@ fn sketches_never_rule_out_similar_words() {
 
 #[test]
 fn outcome_depends_on_the_score_and_the_quality_of_the_alias() {
-    let screener = screener(&[UN, OFAC]);
+    let screener = test_screener(&[SAMPLE_UN_LIST, SAMPLE_OFAC_LIST]);
     for (name, outcome, entry) in [
         ("Salim, Tariq", ScreeningOutcome::Block, Some("XXi.001")),
         ("طارق سليم", ScreeningOutcome::Block, Some("XXi.001")),
@@ -198,7 +201,7 @@ fn outcome_depends_on_the_score_and_the_quality_of_the_alias() {
 
 #[test]
 fn invisible_and_wide_characters_do_not_hide_a_name() {
-    let screener = screener(&[OFAC]);
+    let screener = test_screener(&[SAMPLE_OFAC_LIST]);
     for name in [
         "Bo\u{200b}ris Vet\u{ad}rov",
         "Ｂｏｒｉｓ　Ｖｅｔｒｏｖ",
@@ -229,13 +232,16 @@ fn csv_lists_are_read() {
 
 #[test]
 fn incomplete_lists_are_rejected() {
-    for file in [UN, OFAC] {
+    for file in [SAMPLE_UN_LIST, SAMPLE_OFAC_LIST] {
         for length in 0..file.len() {
             assert!(SanctionsList::parse(&file.as_bytes()[..length]).is_err(), "{length} bytes");
         }
     }
     let parse = |file: &str| SanctionsList::parse(file.as_bytes()).unwrap_err();
-    assert!(matches!(parse(&OFAC.replace("Count>1", "Count>2")), ListError::Incomplete { found: 1, .. }));
+    assert!(matches!(
+        parse(&SAMPLE_OFAC_LIST.replace("Count>1", "Count>2")),
+        ListError::Incomplete { found: 1, .. }
+    ));
     assert!(matches!(parse("<html></html>"), ListError::UnknownFormat(_)));
     assert!(matches!(parse("surname\nVetrov\n"), ListError::UnknownFormat(_)));
     assert_eq!(parse("id,name\n4,\n"), ListError::Unnamed("4".to_owned()));
@@ -255,6 +261,6 @@ fn payee_is_verified() {
 
 #[test]
 fn very_long_names_are_compared_by_their_first_words() {
-    let long = Name::new(&"lorem ipsum ".repeat(100_000));
-    assert_eq!(score(&long, &Name::new(&"lorem ipsum ".repeat(12))), 1_000);
+    let long = PreparedName::new(&"lorem ipsum ".repeat(100_000));
+    assert_eq!(match_score(&long, &PreparedName::new(&"lorem ipsum ".repeat(12))), 1_000);
 }

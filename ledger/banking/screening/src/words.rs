@@ -36,7 +36,7 @@ fn is_syllable(character: char) -> bool {
 }
 
 /// Normalises a name, and reads a digit between two letters as the letter that it resembles, as in "Sm1th".
-fn characters_of(name: &str) -> Vec<char> {
+fn normalized_characters(name: &str) -> Vec<char> {
     let limit = WORDS_MAX * WORD_LETTERS_MAX;
     let mut characters: Vec<char> =
         if name.is_ascii() { name.chars().take(limit).collect() } else { name.nfkc().take(limit).collect() };
@@ -119,9 +119,9 @@ fn join_business_words(words: &mut Vec<RawWord>) {
 }
 
 /// Transliterates a name and splits it into words.
-pub(crate) fn split(name: &str) -> Vec<RawWord> {
+pub(crate) fn split_into_words(name: &str) -> Vec<RawWord> {
     let (mut words, mut is_remark) = (vec![RawWord::default()], false);
-    let characters = characters_of(name);
+    let characters = normalized_characters(name);
     let is_long_chinese = characters.iter().filter(|character| is_ideograph(**character)).count() > 3;
     for (index, &character) in characters.iter().enumerate() {
         let Some(word) = words.last_mut() else { break };

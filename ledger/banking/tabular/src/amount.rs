@@ -10,7 +10,7 @@ mod separators;
 
 pub use separators::{SeparatorDetector, Separators};
 
-use affix::Affixes;
+use affix::AmountParts;
 use number::ParsedNumber;
 
 /// The largest amount, chosen so that the sum over the maximum number of rows in a file fits in an `i128`.
@@ -46,7 +46,7 @@ pub struct AmountFormat {
 
 impl AmountFormat {
     /// Creates a format with this many decimal places and no other settings.
-    pub const fn of(decimals: u8) -> Self {
+    pub const fn with_decimals(decimals: u8) -> Self {
         Self { decimals, decimal: None, thousands: None, marks: false, currency: None }
     }
 
@@ -61,14 +61,14 @@ impl AmountFormat {
 
     fn read_parts(&self, text: &str) -> Result<i128, AmountErrorKind> {
         let narrow = affix::normalize_width(text);
-        let affixes = Affixes::of(&narrow)?;
+        let affixes = AmountParts::parse(&narrow)?;
         if affixes.mark.is_some() && !self.marks {
             return Err(AmountErrorKind::UnexpectedMarker);
         }
         if self.currency.is_some_and(|currency| !affixes.matches_currency(currency)) {
             return Err(AmountErrorKind::OtherCurrency);
         }
-        let minor = ParsedNumber::of(affixes.number)?.to_minor_units(self)?;
+        let minor = ParsedNumber::parse(affixes.number)?.to_minor_units(self)?;
         Ok(if affixes.is_negative()? { -minor } else { minor })
     }
 
@@ -210,46 +210,47 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const INFERRED: AmountFormat = AmountFormat::of(2);
-    const POINT: AmountFormat = AmountFormat { decimal: Some('.'), ..INFERRED };
-    const COMMA: AmountFormat = AmountFormat { decimal: Some(','), thousands: Some('.'), ..INFERRED };
+    const INFERRED_FORMAT: AmountFormat = AmountFormat::with_decimals(2);
+    const DECIMAL_POINT_FORMAT: AmountFormat = AmountFormat { decimal: Some('.'), ..INFERRED_FORMAT };
+    const DECIMAL_COMMA_FORMAT: AmountFormat =
+        AmountFormat { decimal: Some(','), thousands: Some('.'), ..INFERRED_FORMAT };
     const THREE_DECIMALS: AmountFormat =
-        AmountFormat { decimals: 3, decimal: Some(','), thousands: Some(' '), ..INFERRED };
-    const NO_DECIMALS: AmountFormat = AmountFormat::of(0);
+        AmountFormat { decimals: 3, decimal: Some(','), thousands: Some(' '), ..INFERRED_FORMAT };
+    const NO_DECIMALS: AmountFormat = AmountFormat::with_decimals(0);
 
     #[test]
     fn amounts_are_read_exactly() {
         for (format, text, minor) in [
-            (POINT, "700.00", 70_000),
-            (POINT, " 0.1 ", 10),
-            (POINT, "-0.10", -10),
-            (POINT, "5", 500),
-            (POINT, "+5.", 500),
-            (POINT, "-.75", -75),
-            (POINT, "1.2300", 123),
-            (POINT, "0.500", 50),
-            (POINT, "1234.500", 123_450),
-            (POINT, "1,234.50", 123_450),
-            (POINT, "1,234,567", 123_456_700),
-            (POINT, "12,34,567.80", 123_456_780),
-            (COMMA, "1.234.567,89", 123_456_789),
-            (COMMA, "1.250", 125_000),
-            (COMMA, "1.250,000", 125_000),
-            (COMMA, "12,5-", -1_250),
-            (COMMA, "(7,25)", -725),
-            (COMMA, "1 234,56", 123_456),
+            (DECIMAL_POINT_FORMAT, "700.00", 70_000),
+            (DECIMAL_POINT_FORMAT, " 0.1 ", 10),
+            (DECIMAL_POINT_FORMAT, "-0.10", -10),
+            (DECIMAL_POINT_FORMAT, "5", 500),
+            (DECIMAL_POINT_FORMAT, "+5.", 500),
+            (DECIMAL_POINT_FORMAT, "-.75", -75),
+            (DECIMAL_POINT_FORMAT, "1.2300", 123),
+            (DECIMAL_POINT_FORMAT, "0.500", 50),
+            (DECIMAL_POINT_FORMAT, "1234.500", 123_450),
+            (DECIMAL_POINT_FORMAT, "1,234.50", 123_450),
+            (DECIMAL_POINT_FORMAT, "1,234,567", 123_456_700),
+            (DECIMAL_POINT_FORMAT, "12,34,567.80", 123_456_780),
+            (DECIMAL_COMMA_FORMAT, "1.234.567,89", 123_456_789),
+            (DECIMAL_COMMA_FORMAT, "1.250", 125_000),
+            (DECIMAL_COMMA_FORMAT, "1.250,000", 125_000),
+            (DECIMAL_COMMA_FORMAT, "12,5-", -1_250),
+            (DECIMAL_COMMA_FORMAT, "(7,25)", -725),
+            (DECIMAL_COMMA_FORMAT, "1 234,56", 123_456),
             (THREE_DECIMALS, "1 234\u{a0}567,8", 1_234_567_800),
             (THREE_DECIMALS, "1\u{202f}234,5", 1_234_500),
             (THREE_DECIMALS, "\u{2212}1", -1_000),
             (THREE_DECIMALS, "1,250", 1_250),
-            (INFERRED, "1.234,56", 123_456),
-            (INFERRED, "1,234.56", 123_456),
-            (INFERRED, "12,5", 1_250),
-            (INFERRED, "12.5", 1_250),
-            (INFERRED, "1.234.567", 123_456_700),
-            (INFERRED, "1'234.50", 123_450),
-            (INFERRED, "1\u{2019}234.50", 123_450),
-            (INFERRED, "1 234.500", 123_450),
+            (INFERRED_FORMAT, "1.234,56", 123_456),
+            (INFERRED_FORMAT, "1,234.56", 123_456),
+            (INFERRED_FORMAT, "12,5", 1_250),
+            (INFERRED_FORMAT, "12.5", 1_250),
+            (INFERRED_FORMAT, "1.234.567", 123_456_700),
+            (INFERRED_FORMAT, "1'234.50", 123_450),
+            (INFERRED_FORMAT, "1\u{2019}234.50", 123_450),
+            (INFERRED_FORMAT, "1 234.500", 123_450),
             (NO_DECIMALS, "1,234", 1_234),
             (NO_DECIMALS, "1234.00", 1_234),
         ] {
@@ -262,10 +263,10 @@ mod tests {
         for (minor, text) in
             [(-123_450, "-1.234,50"), (99_999, "999,99"), (-99_999, "-999,99"), (123_456_789, "1.234.567,89")]
         {
-            assert_eq!(COMMA.write_grouped(minor), text);
+            assert_eq!(DECIMAL_COMMA_FORMAT.write_grouped(minor), text);
         }
         assert_eq!(
-            (POINT.write_grouped(123_450), NO_DECIMALS.write_grouped(-1_234)),
+            (DECIMAL_POINT_FORMAT.write_grouped(123_450), NO_DECIMALS.write_grouped(-1_234)),
             ("1234.50".into(), "-1234".into())
         );
     }
@@ -286,22 +287,22 @@ mod tests {
             "－１，２３４．５０",
             "1234.50-",
         ] {
-            let dollars = AmountFormat { currency: Some("USD"), ..INFERRED };
+            let dollars = AmountFormat { currency: Some("USD"), ..INFERRED_FORMAT };
             assert_eq!(dollars.read(text), Ok(-123_450), "{text}");
         }
         for text in ["12.50元", "￥12.50", "¥ 12.50", "CNY12.50", "12.50 cny", "RMB 12.50", "+12.50"] {
-            let yuan = AmountFormat { currency: Some("CNY"), ..INFERRED };
+            let yuan = AmountFormat { currency: Some("CNY"), ..INFERRED_FORMAT };
             assert_eq!(yuan.read(text), Ok(1_250), "{text}");
         }
         for text in ["€ 5", "5 EUR", "5 kr", "5 £"] {
-            let dollars = AmountFormat { currency: Some("USD"), ..INFERRED };
+            let dollars = AmountFormat { currency: Some("USD"), ..INFERRED_FORMAT };
             assert_eq!(
                 dollars.read(text).map_err(|error| error.kind),
                 Err(AmountErrorKind::OtherCurrency),
                 "{text}"
             );
         }
-        let marked = AmountFormat { marks: true, ..INFERRED };
+        let marked = AmountFormat { marks: true, ..INFERRED_FORMAT };
         for (text, minor) in [
             ("7.25 DR", -725),
             ("7.25Cr", 725),
@@ -313,7 +314,7 @@ mod tests {
         ] {
             assert_eq!(marked.read(text), Ok(minor), "{text}");
             assert_eq!(
-                INFERRED.read(text).map_err(|error| error.kind),
+                INFERRED_FORMAT.read(text).map_err(|error| error.kind),
                 Err(AmountErrorKind::UnexpectedMarker)
             );
         }
@@ -328,47 +329,47 @@ mod tests {
         };
         let (point, comma) = (SeparatorName('.'), SeparatorName(','));
         for (format, text, kind) in [
-            (COMMA, "1234.56", Grouping(point)),
-            (COMMA, "1.23", Grouping(point)),
-            (COMMA, "0.123", Grouping(point)),
-            (COMMA, "1,234.56", MisplacedDecimalSeparator(comma)),
-            (COMMA, "1,250", Ambiguous(comma)),
-            (POINT, "2.000", Ambiguous(point)),
-            (POINT, "1.250", Ambiguous(point)),
-            (POINT, "1,250", Ambiguous(comma)),
-            (POINT, "1,5", Grouping(comma)),
-            (POINT, "1.2.3", MisplacedDecimalSeparator(point)),
-            (POINT, "1234.501", TooManyDecimals),
-            (POINT, "1,2345.00", Grouping(comma)),
-            (POINT, "1 00", Grouping(SeparatorName(' '))),
-            (INFERRED, "1.250", Ambiguous(point)),
-            (INFERRED, "1,234", Ambiguous(comma)),
-            (INFERRED, "1,234.567.8", MisplacedDecimalSeparator(comma)),
-            (AmountFormat::of(3), "1.250", Ambiguous(point)),
-            (INFERRED, "", Empty),
-            (INFERRED, "-", NotANumber),
-            (INFERRED, ".", NotANumber),
-            (INFERRED, "12a", NotANumber),
-            (INFERRED, "1.5万", NotANumber),
-            (INFERRED, "50¢", NotANumber),
-            (INFERRED, "10²", NotANumber),
-            (INFERRED, "12%", NotANumber),
-            (INFERRED, "0x1", NotANumber),
-            (INFERRED, "NaN", NotANumber),
-            (INFERRED, "1..5", NotANumber),
-            (INFERRED, "1-2", NotANumber),
-            (INFERRED, "1.23E+05", Scientific),
-            (INFERRED, "1e3", Scientific),
-            (INFERRED, "--1", MultipleSigns),
-            (INFERRED, "-(1)", MultipleSigns),
-            (INFERRED, "-1-", MultipleSigns),
+            (DECIMAL_COMMA_FORMAT, "1234.56", Grouping(point)),
+            (DECIMAL_COMMA_FORMAT, "1.23", Grouping(point)),
+            (DECIMAL_COMMA_FORMAT, "0.123", Grouping(point)),
+            (DECIMAL_COMMA_FORMAT, "1,234.56", MisplacedDecimalSeparator(comma)),
+            (DECIMAL_COMMA_FORMAT, "1,250", Ambiguous(comma)),
+            (DECIMAL_POINT_FORMAT, "2.000", Ambiguous(point)),
+            (DECIMAL_POINT_FORMAT, "1.250", Ambiguous(point)),
+            (DECIMAL_POINT_FORMAT, "1,250", Ambiguous(comma)),
+            (DECIMAL_POINT_FORMAT, "1,5", Grouping(comma)),
+            (DECIMAL_POINT_FORMAT, "1.2.3", MisplacedDecimalSeparator(point)),
+            (DECIMAL_POINT_FORMAT, "1234.501", TooManyDecimals),
+            (DECIMAL_POINT_FORMAT, "1,2345.00", Grouping(comma)),
+            (DECIMAL_POINT_FORMAT, "1 00", Grouping(SeparatorName(' '))),
+            (INFERRED_FORMAT, "1.250", Ambiguous(point)),
+            (INFERRED_FORMAT, "1,234", Ambiguous(comma)),
+            (INFERRED_FORMAT, "1,234.567.8", MisplacedDecimalSeparator(comma)),
+            (AmountFormat::with_decimals(3), "1.250", Ambiguous(point)),
+            (INFERRED_FORMAT, "", Empty),
+            (INFERRED_FORMAT, "-", NotANumber),
+            (INFERRED_FORMAT, ".", NotANumber),
+            (INFERRED_FORMAT, "12a", NotANumber),
+            (INFERRED_FORMAT, "1.5万", NotANumber),
+            (INFERRED_FORMAT, "50¢", NotANumber),
+            (INFERRED_FORMAT, "10²", NotANumber),
+            (INFERRED_FORMAT, "12%", NotANumber),
+            (INFERRED_FORMAT, "0x1", NotANumber),
+            (INFERRED_FORMAT, "NaN", NotANumber),
+            (INFERRED_FORMAT, "1..5", NotANumber),
+            (INFERRED_FORMAT, "1-2", NotANumber),
+            (INFERRED_FORMAT, "1.23E+05", Scientific),
+            (INFERRED_FORMAT, "1e3", Scientific),
+            (INFERRED_FORMAT, "--1", MultipleSigns),
+            (INFERRED_FORMAT, "-(1)", MultipleSigns),
+            (INFERRED_FORMAT, "-1-", MultipleSigns),
         ] {
             assert_eq!(format.read(text).map_err(|error| error.kind), Err(kind), "{text}");
         }
         let digits = "9".repeat(30);
-        assert_eq!(INFERRED.read(&digits).unwrap_err().kind, AmountErrorKind::TooLarge);
+        assert_eq!(INFERRED_FORMAT.read(&digits).unwrap_err().kind, AmountErrorKind::TooLarge);
         assert_eq!(
-            COMMA.read("1234.56").unwrap_err().to_string(),
+            DECIMAL_COMMA_FORMAT.read("1234.56").unwrap_err().to_string(),
             "invalid amount '1234.56': a thousands point must be followed by three digits"
         );
     }
@@ -376,15 +377,15 @@ mod tests {
     proptest! {
         #[test]
         fn arbitrary_text_never_panics(text in ".{0,40}", decimals in 0_u8..6) {
-            let _result = AmountFormat::of(decimals).read(&text);
+            let _result = AmountFormat::with_decimals(decimals).read(&text);
         }
 
         #[test]
         fn amounts_have_at_most_one_interpretation(text in "[-(]?[0-9]{1,4}([.,' ][0-9]{1,4}){0,3}[-)]?") {
             // Text that parses without settings must either parse to the same value or be rejected when
             // separators are configured.
-            if let Ok(minor) = INFERRED.read(&text) {
-                for format in [POINT, COMMA, AmountFormat { thousands: Some(','), ..POINT }] {
+            if let Ok(minor) = INFERRED_FORMAT.read(&text) {
+                for format in [DECIMAL_POINT_FORMAT, DECIMAL_COMMA_FORMAT, AmountFormat { thousands: Some(','), ..DECIMAL_POINT_FORMAT }] {
                     if let Ok(other) = format.read(&text) {
                         prop_assert_eq!(other, minor);
                     }
@@ -395,7 +396,7 @@ mod tests {
         #[test]
         fn formatted_amounts_round_trip(minor in -10_i128.pow(20)..10_i128.pow(20), decimals in 0_u8..5) {
             for decimal in ['.', ','] {
-                let format = AmountFormat { decimal: Some(decimal), ..AmountFormat::of(decimals) };
+                let format = AmountFormat { decimal: Some(decimal), ..AmountFormat::with_decimals(decimals) };
                 prop_assert_eq!(format.read(&format.write(minor)), Ok(minor));
                 let grouped = AmountFormat { thousands: Some(if decimal == '.' { ',' } else { '.' }), ..format };
                 prop_assert_eq!(grouped.read(&grouped.write_grouped(minor)), Ok(minor));

@@ -19,7 +19,7 @@ pub struct NotUtf8Error {
 
 impl NotUtf8Error {
     /// Extracts this error from an I/O error, if it contains one.
-    pub fn of(error: &io::Error) -> Option<Self> {
+    pub fn from_io_error(error: &io::Error) -> Option<Self> {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()
     }
 
@@ -48,7 +48,7 @@ pub fn read_document_file(path: &Path) -> io::Result<String> {
 pub fn read_document(reader: impl Read) -> io::Result<String> {
     let mut text = String::new();
     TextReader::new(reader, None).read_to_string(&mut text).map_err(|error| {
-        let Some(error) = EncodingError::of(&error) else { return error };
+        let Some(error) = EncodingError::from_io_error(&error) else { return error };
         io::Error::new(io::ErrorKind::InvalidData, NotUtf8Error { line: error.line, likely: error.likely })
     })?;
     // Old programs end lines with a lone CR, which no format read here supports.
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn encoding_error_has_its_line_as_a_field() {
         let error = read_document(&b"a = 1\nb = \"caf\xe9 noir\"\n"[..]).unwrap_err();
-        assert_eq!(NotUtf8Error::of(&error).map(|error| error.line), Some(2));
-        assert_eq!(NotUtf8Error::of(&io::Error::other(error.to_string())), None);
+        assert_eq!(NotUtf8Error::from_io_error(&error).map(|error| error.line), Some(2));
+        assert_eq!(NotUtf8Error::from_io_error(&io::Error::other(error.to_string())), None);
     }
 }

@@ -6,10 +6,10 @@
 //! | decode text in any encoding to UTF-8 | [`TextReader`], a [`std::io::Read`] adapter |
 //! | parse an amount into integer minor units | [`AmountFormat::read`] |
 //! | detect a file's decimal separator | [`SeparatorDetector`] |
-//! | read CSV rows, skipping titles and other lines around them | [`Table`] |
+//! | read CSV rows, skipping titles and other lines around them | [`TableReader`] |
 //! | escape untrusted text for a CSV opened in a spreadsheet | [`as_text_cell`] |
 //! | compare names as a user would | [`same_name`], [`canonical_name`] |
-//! | normalise text before deriving a stable id from it | [`tidy`], [`plain_number`], [`strip_leading_zeros`], [`is_scientific_notation`] |
+//! | normalise text before deriving a stable id from it | [`normalize_preserving_case`], [`parse_formatted_integer`], [`strip_leading_zeros`], [`is_scientific_notation`] |
 //! | read settings and other hand-written text | [`read_document`], [`from_toml`], [`confusable_hint`] |
 //!
 //! ```
@@ -42,8 +42,10 @@ mod text;
 
 pub use amount::{AmountError, AmountErrorKind, AmountFormat, SeparatorDetector, Separators};
 pub use document::{NotUtf8Error, confusable_hint, from_toml, read_document, read_document_file};
-pub use name::{canonical_name, is_total_label, same_name, tidy};
-pub use number::{IntegerFormat, is_scientific_notation, padded, plain_number, strip_leading_zeros};
+pub use name::{canonical_name, is_total_label, normalize_preserving_case, same_name};
+pub use number::{
+    IntegerFormat, is_scientific_notation, pad_with_zeros, parse_formatted_integer, strip_leading_zeros,
+};
 pub use spreadsheet::as_text_cell;
-pub use table::{AmbiguousColumnError, HeaderRow, Table, TableConfig, TableError, TableRow};
+pub use table::{AmbiguousColumnError, HeaderRow, TableConfig, TableError, TableReader, TableRow};
 pub use text::{EncodingError, NotTextError, TextEncoding, TextReader};

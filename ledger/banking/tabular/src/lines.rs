@@ -18,7 +18,7 @@ pub(crate) struct LineCount {
 
 impl LineCount {
     /// Starts counting at the beginning of this 1-based line.
-    pub(crate) fn at(line: u64) -> Self {
+    pub(crate) fn starting_at(line: u64) -> Self {
         Self { line, carriage_returns: 0 }
     }
 
@@ -28,7 +28,7 @@ impl LineCount {
         self.line
     }
 
-    fn end(&mut self, byte: u8) {
+    fn count_line_ending(&mut self, byte: u8) {
         if byte == b'\n' {
             self.carriage_returns = 0;
             self.line += 1;
@@ -43,7 +43,7 @@ impl LineCount {
             if index > 0 {
                 self.current_line();
             }
-            self.end(text[index]);
+            self.count_line_ending(text[index]);
             text = &text[index + 1..];
         }
         if text.is_empty() { self.line } else { self.current_line() }
@@ -78,7 +78,7 @@ impl<R> CountedLines<R> {
     pub(crate) fn new(reader: R, line: u64, row_bytes_max: usize) -> Self {
         Self {
             reader,
-            count: LineCount::at(line),
+            count: LineCount::starting_at(line),
             line_starts: VecDeque::new(),
             offset: 0,
             is_between_lines: true,
@@ -105,13 +105,13 @@ impl<R> CountedLines<R> {
     }
 
     /// Returns the text between two offsets. `from` must be the start of the most recently returned record.
-    pub(crate) fn text(&self, from: u64, to: u64) -> &[u8] {
+    pub(crate) fn text_between(&self, from: u64, to: u64) -> &[u8] {
         let index =
             |offset: u64| usize::try_from(offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
         self.retained.get(index(from)..index(to)).unwrap_or_default()
     }
 
-    fn retain(&mut self, text: &[u8]) {
+    fn append_retained(&mut self, text: &[u8]) {
         let consumed =
             usize::try_from(self.record_offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
         let consumed = consumed.min(self.retained.len());
@@ -131,7 +131,7 @@ impl<R> CountedLines<R> {
             if self.is_between_lines {
                 let line_endings =
                     text[index..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
-                text[index..index + line_endings].iter().for_each(|byte| self.count.end(*byte));
+                text[index..index + line_endings].iter().for_each(|byte| self.count.count_line_ending(*byte));
                 index += line_endings;
                 if index == text.len() {
                     break;
@@ -158,7 +158,7 @@ impl<R: Read> Read for CountedLines<R> {
         }
         let size = self.reader.read(buffer)?;
         self.since_record += size;
-        self.retain(&buffer[..size]);
+        self.append_retained(&buffer[..size]);
         self.record_line_starts(&buffer[..size]);
         Ok(size)
     }
@@ -178,7 +178,7 @@ mod tests {
             let numbers: Vec<u64> = lines.line_starts.iter().map(|(_, line)| *line).collect();
             assert_eq!(numbers, [1, 2, 4, 5, 7], "read {chunk_size} bytes at a time");
             assert!(lines.is_truncated_at(text.len() as u64));
-            let mut count = LineCount::at(1);
+            let mut count = LineCount::starting_at(1);
             assert_eq!(text.chunks(chunk_size).map(|chunk| count.advance(chunk)).last(), Some(7));
         }
     }

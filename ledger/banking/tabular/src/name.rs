@@ -29,7 +29,7 @@ fn collapse_spaces(text: &str) -> String {
 
 /// Normalises a text while preserving case and repeated spaces: composes characters, replaces special spaces
 /// and removes invisible characters. Texts that look identical become equal, and ASCII is unchanged.
-pub fn tidy(text: &str) -> Cow<'_, str> {
+pub fn normalize_preserving_case(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.is_ascii() {
         return Cow::Borrowed(text);
@@ -121,8 +121,8 @@ mod tests {
             ("  two  spaces ", "two  spaces"),
             ("Größe ½", "Größe ½"),
         ] {
-            assert_eq!(tidy(text), plain);
-            assert!(matches!(tidy(plain), Cow::Borrowed(_)));
+            assert_eq!(normalize_preserving_case(text), plain);
+            assert!(matches!(normalize_preserving_case(plain), Cow::Borrowed(_)));
         }
     }
 

@@ -17,7 +17,7 @@ pub enum IntegerFormat {
 ///
 /// Callers that derive ids from such text must decide whether it can mean something else: `1.100` may be an
 /// account number in a chart of accounts.
-pub fn plain_number(text: &str) -> Option<(Cow<'_, str>, IntegerFormat)> {
+pub fn parse_formatted_integer(text: &str) -> Option<(Cow<'_, str>, IntegerFormat)> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if let Some((integer_part, decimals)) = text.split_once(['.', ','])
         && is_digits(integer_part)
@@ -48,7 +48,7 @@ pub fn strip_leading_zeros(text: &str) -> Option<&str> {
 
 /// Pads a number with leading zeros to `digits` digits, as banks print their numbers. Returns `None` if the
 /// text is already that long or is not a number.
-pub fn padded(text: &str, digits: usize) -> Option<String> {
+pub fn pad_with_zeros(text: &str, digits: usize) -> Option<String> {
     let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     (is_number && text.len() < digits).then(|| format!("{text:0>digits$}"))
 }
@@ -75,7 +75,10 @@ mod tests {
             (strip_leading_zeros("00a"), strip_leading_zeros("0"), strip_leading_zeros("0,5")),
             (None, None, None)
         );
-        assert_eq!((padded("17", 4).as_deref(), padded("17", 2), padded("x", 4)), (Some("0017"), None, None));
+        assert_eq!(
+            (pad_with_zeros("17", 4).as_deref(), pad_with_zeros("17", 2), pad_with_zeros("x", 4)),
+            (Some("0017"), None, None)
+        );
     }
 
     #[test]
@@ -97,12 +100,12 @@ mod tests {
             ("1.004.711", "1004711", IntegerFormat::Grouped('.')),
             ("1\u{202f}004", "1004", IntegerFormat::Grouped('\u{202f}')),
         ] {
-            assert_eq!(plain_number(text), Some((digits.into(), format)), "{text}");
+            assert_eq!(parse_formatted_integer(text), Some((digits.into(), format)), "{text}");
         }
         for text in
             ["4711", "", ".0", "12.34.56.789", "1,00,000", "4711.5", "0.125", "a.0", "DE89 3704", "1.004,711"]
         {
-            assert_eq!(plain_number(text), None, "{text}");
+            assert_eq!(parse_formatted_integer(text), None, "{text}");
         }
     }
 }

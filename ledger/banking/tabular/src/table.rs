@@ -159,11 +159,11 @@ impl std::fmt::Display for AmbiguousColumnError {
 
 impl std::error::Error for AmbiguousColumnError {}
 
-type Text<R> = CountedLines<Chain<Cursor<Vec<u8>>, TextReader<R>>>;
+type DecodedInput<R> = CountedLines<Chain<Cursor<Vec<u8>>, TextReader<R>>>;
 
 /// A streaming reader of a file's rows, with memory use independent of the file size.
-pub struct Table<R> {
-    reader: Reader<Text<R>>,
+pub struct TableReader<R> {
+    reader: Reader<DecodedInput<R>>,
     header: Vec<String>,
     header_line: u64,
     delimiter: u8,
@@ -201,7 +201,7 @@ impl<'t> TableRow<'t> {
     }
 
     /// Returns the untrimmed cell, or `None` if the row ends before it.
-    pub fn raw(self, column: usize) -> Option<&'t str> {
+    pub fn raw_cell(self, column: usize) -> Option<&'t str> {
         self.record.get(column)
     }
 
@@ -211,7 +211,7 @@ impl<'t> TableRow<'t> {
     }
 }
 
-impl<R: Read> Table<R> {
+impl<R: Read> TableReader<R> {
     /// Detects the delimiter and header, and positions the reader before the first data row.
     ///
     /// # Errors
@@ -221,7 +221,7 @@ impl<R: Read> Table<R> {
         let mut head = Vec::new();
         // The reader retains an error and returns it again when the affected row is actually read.
         let _deferred_result = text.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut head);
-        let layout = detect::find(&head, config);
+        let layout = detect::detect_layout(&head, config);
         let lines_before = u64::from(layout.skipped_bytes > 0);
         head.drain(..layout.skipped_bytes);
         let lines = CountedLines::new(Cursor::new(head).chain(text), 1 + lines_before, config.row_bytes_max);
@@ -281,7 +281,7 @@ impl<R: Read> Table<R> {
     ///
     /// # Errors
     /// Returns an error if several columns match.
-    pub fn column(&self, name: &str) -> Result<Option<usize>, AmbiguousColumnError> {
+    pub fn find_column(&self, name: &str) -> Result<Option<usize>, AmbiguousColumnError> {
         let matching = |is_match: &dyn Fn(&str) -> bool| -> Vec<usize> {
             (0..self.header.len()).filter(|column| is_match(&self.header[*column])).collect()
         };
@@ -350,11 +350,11 @@ impl<R: Read> Table<R> {
         if !has_lines && !lines.is_truncated_at(end) {
             return None;
         }
-        let bytes = lines.text(offset, end);
+        let bytes = lines.text_between(offset, end);
         let raw = RawRecord { bytes, delimiter: self.delimiter, quote: self.quote };
-        let (quote_offset, message) = raw.error()?;
+        let (quote_offset, message) = raw.find_quote_error()?;
         let begin = bytes.iter().position(|byte| !matches!(byte, b'\n' | b'\r')).unwrap_or_default();
-        let line = LineCount::at(line).advance(bytes.get(begin..quote_offset).unwrap_or_default());
+        let line = LineCount::starting_at(line).advance(bytes.get(begin..quote_offset).unwrap_or_default());
         Some(TableError::Unreadable {
             line,
             message: format!("a cell {message}: remove that quote, or double the quotes inside text"),
@@ -394,7 +394,7 @@ impl<R: Read> Table<R> {
 fn table_error(line: u64, error: csv::Error) -> TableError {
     let message = error.to_string();
     let ErrorKind::Io(error) = error.into_kind() else { return TableError::Unreadable { line, message } };
-    if let Some(table_error) = EncodingError::of(&error) {
+    if let Some(table_error) = EncodingError::from_io_error(&error) {
         return TableError::Encoding(table_error);
     }
     match error.get_ref().and_then(|inner| inner.downcast_ref::<RowTooLong>()) {
@@ -413,7 +413,7 @@ fn count_matching_names(record: &StringRecord, expected_names: &[String]) -> usi
 mod tests {
     use super::*;
 
-    fn config(columns: &[&str]) -> TableConfig {
+    fn test_config(columns: &[&str]) -> TableConfig {
         TableConfig {
             columns: columns.iter().map(|name| (*name).to_owned()).collect(),
             ..TableConfig::default()
@@ -421,8 +421,8 @@ mod tests {
     }
 
     /// Returns the line and first two cells of each row, or its error.
-    fn rows(text: &[u8], config: &TableConfig) -> Vec<Result<(u64, String), TableError>> {
-        let mut table = Table::open(text, config).unwrap();
+    fn read_rows(text: &[u8], config: &TableConfig) -> Vec<Result<(u64, String), TableError>> {
+        let mut table = TableReader::open(text, config).unwrap();
         let mut rows = Vec::new();
         loop {
             match table.next_row() {
@@ -434,30 +434,30 @@ mod tests {
     }
 
     #[allow(clippy::unnecessary_wraps, reason = "expected rows are listed together with errors")]
-    fn row(line: u64, cells: &str) -> Result<(u64, String), TableError> {
+    fn expected_row(line: u64, cells: &str) -> Result<(u64, String), TableError> {
         Ok((line, cells.to_owned()))
     }
 
     #[test]
     fn titles_blank_rows_and_repeated_headers_are_skipped() {
         let text = "Account;4405;\r\n\r\n;;\r\n Date ;AMOUNT;\r\n1;\"2\r\n3\";\r\n;;\r\n\r\n 4;5;;;\r\nDate;AMOUNT\r\n6;7\r\n";
-        let rows = rows(text.as_bytes(), &config(&["date", "amount"]));
-        assert_eq!(rows, [row(5, "1|2\r\n3"), row(9, "4|5"), row(11, "6|7")]);
+        let rows = read_rows(text.as_bytes(), &test_config(&["date", "amount"]));
+        assert_eq!(rows, [expected_row(5, "1|2\r\n3"), expected_row(9, "4|5"), expected_row(11, "6|7")]);
     }
 
     #[test]
     fn column_lookup_ignores_spelling_differences() {
         let text = "Datum,Betrag,betrag,W\u{e4}hrung\n";
-        let table = Table::open(text.as_bytes(), &config(&["betrag"])).unwrap();
-        assert_eq!(table.column("Betrag"), Ok(Some(1)));
-        assert_eq!(table.column("betrag"), Ok(Some(2)));
-        assert_eq!(table.column("WA\u{308}HRUNG"), Ok(Some(3)));
-        assert_eq!(table.column("Saldo"), Ok(None));
-        assert_eq!(table.column("BETRAG").unwrap_err().found, ["Betrag", "betrag"]);
-        let twice = Table::open(&b"Amount,Currency,Amount\n"[..], &config(&["amount"])).unwrap();
-        let error = twice.column("Amount").unwrap_err().to_string();
+        let table = TableReader::open(text.as_bytes(), &test_config(&["betrag"])).unwrap();
+        assert_eq!(table.find_column("Betrag"), Ok(Some(1)));
+        assert_eq!(table.find_column("betrag"), Ok(Some(2)));
+        assert_eq!(table.find_column("WA\u{308}HRUNG"), Ok(Some(3)));
+        assert_eq!(table.find_column("Saldo"), Ok(None));
+        assert_eq!(table.find_column("BETRAG").unwrap_err().found, ["Betrag", "betrag"]);
+        let twice = TableReader::open(&b"Amount,Currency,Amount\n"[..], &test_config(&["amount"])).unwrap();
+        let error = twice.find_column("Amount").unwrap_err().to_string();
         assert_eq!(error, "'Amount' appears in the header twice; select the column by its number: 1 or 3");
-        assert_eq!(twice.column("currency"), Ok(Some(1)));
+        assert_eq!(twice.find_column("currency"), Ok(Some(1)));
         assert_eq!(
             (table.header_line(), table.delimiter(), table.encoding()),
             (1, b',', Some(TextEncoding::UTF_8))
@@ -466,21 +466,27 @@ mod tests {
 
     #[test]
     fn rows_of_wrong_length_are_errors() {
-        let strict = config(&["a", "b"]);
+        let strict = test_config(&["a", "b"]);
         let text = b"a,b\n1\n1,2,3\n4,5\n6";
         let columns = |line, found| Err(TableError::Columns { line, found, expected: 2 });
         let truncated = || Err(TableError::Truncated { line: 5 });
-        assert_eq!(rows(text, &strict), [columns(2, 1), columns(3, 3), row(4, "4|5"), truncated()]);
+        assert_eq!(
+            read_rows(text, &strict),
+            [columns(2, 1), columns(3, 3), expected_row(4, "4|5"), truncated()]
+        );
         let lenient = TableConfig { allow_short_rows: true, ..strict };
-        assert_eq!(rows(text, &lenient), [row(2, "1|"), columns(3, 3), row(4, "4|5"), truncated()]);
+        assert_eq!(
+            read_rows(text, &lenient),
+            [expected_row(2, "1|"), columns(3, 3), expected_row(4, "4|5"), truncated()]
+        );
     }
 
     #[test]
     fn unnamed_column_is_addressed_by_number() {
         let text = b"date;amount; ;\n2026-03-02;5,00;S\n";
-        assert_eq!(rows(text, &config(&["date"]))[0].clone().unwrap_err().line(), 2);
-        let known = TableConfig { width: 3, ..config(&["date"]) };
-        assert_eq!(rows(text, &known), [row(2, "2026-03-02|5,00")]);
+        assert_eq!(read_rows(text, &test_config(&["date"]))[0].clone().unwrap_err().line(), 2);
+        let known = TableConfig { width: 3, ..test_config(&["date"]) };
+        assert_eq!(read_rows(text, &known), [expected_row(2, "2026-03-02|5,00")]);
     }
 
     #[test]
@@ -490,29 +496,29 @@ mod tests {
             ("a,b\n1001,x\n1002,\"y", 3, 1),
             ("a,b\r\n\r\n1001,x\r\n1002,\"y\r\n1003,z\"\r\n1004,z\r\n", 4, 1),
         ] {
-            let mut rows = rows(text.as_bytes(), &config(&["a", "b"]));
+            let mut rows = read_rows(text.as_bytes(), &test_config(&["a", "b"]));
             let error = rows.pop().unwrap().unwrap_err();
             assert_eq!((error.line(), rows.len()), (line, before), "{text}: {error}");
             assert!(error.message().contains("quote"), "{error}");
         }
         let text = "a,b\n1001,\"Anna\nMain Street, 5\"\n1002,\"Bob\"";
-        let found = rows(text.as_bytes(), &config(&["a", "b"]));
-        assert_eq!(found, [row(2, "1001|Anna\nMain Street, 5"), row(4, "1002|Bob")]);
+        let found = read_rows(text.as_bytes(), &test_config(&["a", "b"]));
+        assert_eq!(found, [expected_row(2, "1001|Anna\nMain Street, 5"), expected_row(4, "1002|Bob")]);
     }
 
     #[test]
     fn missing_quote_does_not_exhaust_memory() {
         let text = "a,b\n1,2\n3,\"4\n".to_owned() + &"5,6\n".repeat(100_000);
-        let config = TableConfig { row_bytes_max: 1_000, ..config(&["a"]) };
+        let config = TableConfig { row_bytes_max: 1_000, ..test_config(&["a"]) };
         let too_long = Err(TableError::TooLong { line: 3, bytes_max: 1_000 });
-        assert_eq!(rows(text.as_bytes(), &config), [row(2, "1|2"), too_long]);
+        assert_eq!(read_rows(text.as_bytes(), &config), [expected_row(2, "1|2"), too_long]);
     }
 
     #[test]
     fn encoding_error_follows_preceding_rows() {
-        let rows = rows(b"a,b\n1,2\n3,\xfc\n4,5\n", &config(&["a"]));
+        let rows = read_rows(b"a,b\n1,2\n3,\xfc\n4,5\n", &test_config(&["a"]));
         assert_eq!(rows.len(), 2);
-        assert_eq!(rows[0], row(2, "1|2"));
+        assert_eq!(rows[0], expected_row(2, "1|2"));
         let error = rows[1].clone().unwrap_err();
         assert_eq!(error.line(), 3);
         assert!(error.message().starts_with("the text is not UTF-8"), "{error}");
@@ -521,14 +527,17 @@ mod tests {
     #[test]
     fn headerless_file_starts_with_data() {
         let config = TableConfig { header: HeaderRow::None, ..TableConfig::default() };
-        assert_eq!(rows(b"1;2,5\n3;4,5\n", &config), [row(1, "1|2,5"), row(2, "3|4,5")]);
-        assert_eq!(rows(b"", &config), []);
+        assert_eq!(
+            read_rows(b"1;2,5\n3;4,5\n", &config),
+            [expected_row(1, "1|2,5"), expected_row(2, "3|4,5")]
+        );
+        assert_eq!(read_rows(b"", &config), []);
     }
 
     #[test]
     fn line_numbers_are_correct_in_large_files() {
         let text = "a,b\n".to_owned() + &"x,\"y\n\"\n\n".repeat(50_000);
-        let mut table = Table::open(text.as_bytes(), &config(&["a"])).unwrap();
+        let mut table = TableReader::open(text.as_bytes(), &test_config(&["a"])).unwrap();
         let mut last = 0;
         while let Some(row) = table.next_row().unwrap() {
             last = row.line();

@@ -58,11 +58,11 @@ impl TextEncoding {
             valid += chunk.valid().chars().filter(|character| !character.is_ascii()).count();
             invalid += chunk.invalid().len();
         }
-        (invalid * 4 > valid).then(|| Self::likely(bytes))
+        (invalid * 4 > valid).then(|| Self::guess_from_bytes(bytes))
     }
 
     /// Guesses the most likely encoding of text that is not UTF-8. The guess is meant for a user to review.
-    pub fn likely(bytes: &[u8]) -> Self {
+    pub fn guess_from_bytes(bytes: &[u8]) -> Self {
         if let Some(utf_16_encoding) = detect_utf_16(bytes) {
             return Self(utf_16_encoding);
         }
@@ -107,7 +107,7 @@ pub struct EncodingError {
 
 impl EncodingError {
     /// Extracts the encoding error from an I/O error of [`TextReader`], if it contains one.
-    pub fn of(error: &io::Error) -> Option<Self> {
+    pub fn from_io_error(error: &io::Error) -> Option<Self> {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()
     }
 }
@@ -120,17 +120,17 @@ pub struct NotTextError(&'static str);
 impl NotTextError {
     /// Identifies a binary file by its first bytes and suggests a remedy. Returns `None` if the file may be
     /// text.
-    pub fn of(bytes: &[u8]) -> Option<Self> {
-        const WORKBOOK: NotTextError = NotTextError(
+    pub fn detect(bytes: &[u8]) -> Option<Self> {
+        const WORKBOOK_ERROR: NotTextError = NotTextError(
             "this is a spreadsheet workbook, not a text file: save the sheet as CSV (UTF-8) and use \
              that file",
         );
         let has = |needle: &[u8]| memchr::memmem::find(bytes, needle).is_some();
         Some(match bytes {
             [b'P', b'K', 3, 4, ..] if has(b"[Content_Types].xml") || has(b"xl/") || has(b"opendocument") => {
-                WORKBOOK
+                WORKBOOK_ERROR
             }
-            [0xd0, 0xcf, 0x11, 0xe0, ..] => WORKBOOK,
+            [0xd0, 0xcf, 0x11, 0xe0, ..] => WORKBOOK_ERROR,
             [b'P', b'K', 3, 4, ..] => Self("this is a ZIP archive: unpack it and use the file inside"),
             [0x1f, 0x8b, ..] => Self("this file is compressed: unpack it with gunzip first"),
             [b'B', b'Z', b'h', b'1'..=b'9', 0x31, 0x41, 0x59, 0x26, ..] => {
@@ -186,7 +186,7 @@ impl<R: Read> TextReader<R> {
             is_eof: false,
             output: Vec::new(),
             output_offset: 0,
-            line: LineCount::at(1),
+            line: LineCount::starting_at(1),
             error: None,
             not_text: None,
         }
@@ -204,7 +204,7 @@ impl<R: Read> TextReader<R> {
     }
 
     /// Reads and decodes the next chunk.
-    fn fill(&mut self) -> io::Result<()> {
+    fn decode_next_chunk(&mut self) -> io::Result<()> {
         self.output.clear();
         self.output_offset = 0;
         while self.output.is_empty() && self.error.is_none() && !self.is_eof {
@@ -255,7 +255,7 @@ impl<R: Read> TextReader<R> {
 
     /// Selects the encoding from a leading byte-order mark, or from the zero bytes of UTF-16 without one.
     fn inspect_start(&mut self) {
-        self.not_text = NotTextError::of(&self.input);
+        self.not_text = NotTextError::detect(&self.input);
         let bom = Encoding::for_bom(&self.input);
         if let Some((_, length)) = bom {
             self.input.drain(..length);
@@ -294,7 +294,8 @@ impl<R: Read> TextReader<R> {
         let line = self.line.advance(&self.output);
         if let DecoderResult::Malformed(..) = result {
             let encoding = TextEncoding(decoder.encoding());
-            self.error = Some(EncodingError { line, encoding, likely: TextEncoding::likely(&self.input) });
+            self.error =
+                Some(EncodingError { line, encoding, likely: TextEncoding::guess_from_bytes(&self.input) });
         }
         self.input.drain(..read);
     }
@@ -304,7 +305,7 @@ impl<R: Read> Read for TextReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.output_offset == self.output.len() {
             if self.error.is_none() && self.not_text.is_none() {
-                self.fill()?;
+                self.decode_next_chunk()?;
             }
             if let Some(not_text) = self.not_text {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, not_text));
@@ -373,7 +374,7 @@ mod tests {
         let mut text = String::new();
         match TextReader::new(bytes, configured).read_to_string(&mut text) {
             Ok(_) => Ok(text),
-            Err(error) => Err(EncodingError::of(&error).unwrap()),
+            Err(error) => Err(EncodingError::from_io_error(&error).unwrap()),
         }
     }
 
@@ -381,33 +382,36 @@ mod tests {
         text.encode_utf16().flat_map(to_bytes).collect()
     }
 
-    const TEXT: &str = "Datum;Betrag\r\n01.03.2025;1,50 €;Bäckerei Groß\r\n";
+    const SAMPLE_TEXT: &str = "Datum;Betrag\r\n01.03.2025;1,50 €;Bäckerei Groß\r\n";
 
     #[test]
     fn detected_encoding_overrides_configured_one() {
         for configured in [None, Some("utf-8"), Some("latin-1"), Some("gb18030")] {
-            assert_eq!(read(format!("\u{feff}{TEXT}").as_bytes(), configured).as_deref(), Ok(TEXT));
+            assert_eq!(
+                read(format!("\u{feff}{SAMPLE_TEXT}").as_bytes(), configured).as_deref(),
+                Ok(SAMPLE_TEXT)
+            );
             for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
                 assert_eq!(
-                    read(&utf_16(&format!("\u{feff}{TEXT}"), to_bytes), configured).as_deref(),
-                    Ok(TEXT)
+                    read(&utf_16(&format!("\u{feff}{SAMPLE_TEXT}"), to_bytes), configured).as_deref(),
+                    Ok(SAMPLE_TEXT)
                 );
-                assert_eq!(read(&utf_16(TEXT, to_bytes), configured).as_deref(), Ok(TEXT));
+                assert_eq!(read(&utf_16(SAMPLE_TEXT, to_bytes), configured).as_deref(), Ok(SAMPLE_TEXT));
             }
         }
         let chinese = "日期,金额,摘要\n2025-03-01,12.50,工资\n";
         assert_eq!(read(&utf_16(chinese, u16::to_le_bytes), None).as_deref(), Ok(chinese));
         assert_eq!(read(chinese.as_bytes(), Some("gb18030")).as_deref(), Ok(chinese));
-        assert_eq!(read(TEXT.as_bytes(), Some("latin-1")).as_deref(), Ok(TEXT));
+        assert_eq!(read(SAMPLE_TEXT.as_bytes(), Some("latin-1")).as_deref(), Ok(SAMPLE_TEXT));
     }
 
     #[test]
     fn configured_encoding_is_used() {
         for (label, text) in [
-            ("windows-1252", TEXT),
-            ("cp1252", TEXT),
-            ("ansi", TEXT),
-            ("latin-1", TEXT),
+            ("windows-1252", SAMPLE_TEXT),
+            ("cp1252", SAMPLE_TEXT),
+            ("ansi", SAMPLE_TEXT),
+            ("latin-1", SAMPLE_TEXT),
             ("ISO_8859-15", "1,50 €"),
             ("gb18030", "日期,金额,联通"),
             ("gbk", "联通"),
@@ -425,7 +429,7 @@ mod tests {
 
     #[test]
     fn invalid_bytes_report_line_and_likely_encoding() {
-        let (bytes, ..) = encoding_rs::WINDOWS_1252.encode(TEXT);
+        let (bytes, ..) = encoding_rs::WINDOWS_1252.encode(SAMPLE_TEXT);
         let error = read(&bytes, None).unwrap_err();
         assert_eq!(error.to_string(), "line 2: the text is not UTF-8; it looks like windows-1252");
         let (bytes, ..) =
@@ -435,10 +439,10 @@ mod tests {
         for names in ["王伟,李娜", "张敏", "刘洋,陈静,杨丽"] {
             let (bytes, ..) = encoding_rs::GB18030.encode(names);
             let list = [b"id,creditor_name,amount\nA,", &*bytes, b",5\n"].concat();
-            assert_eq!(TextEncoding::likely(&list).name(), "gb18030", "{names}");
+            assert_eq!(TextEncoding::guess_from_bytes(&list).name(), "gb18030", "{names}");
         }
         let (bytes, ..) = encoding_rs::EUC_JP.encode("取引日,金額,お支払い,ありがとうございます\n");
-        assert_eq!(TextEncoding::likely(&bytes).name(), "EUC-JP");
+        assert_eq!(TextEncoding::guess_from_bytes(&bytes).name(), "EUC-JP");
     }
 
     #[test]
@@ -458,7 +462,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(NotTextError::of(b"PKW;Betrag\n"), None);
+        assert_eq!(NotTextError::detect(b"PKW;Betrag\n"), None);
     }
 
     #[test]
@@ -477,8 +481,8 @@ mod tests {
     fn interactive_reader_does_not_wait_for_more_input() {
         /// Returns its chunks one at a time. A chunk must not be read before the previous one has been
         /// handled.
-        struct Chunks(Vec<Vec<u8>>);
-        impl Read for Chunks {
+        struct ChunkedTestReader(Vec<Vec<u8>>);
+        impl Read for ChunkedTestReader {
             fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
                 assert!(!self.0.is_empty(), "read beyond the input written so far");
                 let chunk = self.0.remove(0);
@@ -492,7 +496,7 @@ mod tests {
             vec![utf_16_bytes.clone()],
             vec![utf_16_bytes[..1].to_vec(), utf_16_bytes[1..].to_vec()],
         ] {
-            let mut reader = TextReader::interactive(Chunks(chunks), None);
+            let mut reader = TextReader::interactive(ChunkedTestReader(chunks), None);
             let mut line = [0; 3];
             reader.read_exact(&mut line).unwrap();
             assert_eq!(&line, b"ja\n");
@@ -515,7 +519,7 @@ mod tests {
     #[test]
     fn legacy_files_are_distinguished_from_utf_8() {
         for (label, text) in
-            [("windows-1252", TEXT), ("gb18030", "1001,库存现金,asset\n1002,银行存款,asset\n")]
+            [("windows-1252", SAMPLE_TEXT), ("gb18030", "1001,库存现金,asset\n1002,银行存款,asset\n")]
         {
             let (bytes, ..) = TextEncoding::from_label(label).unwrap().0.encode(text);
             assert_eq!(TextEncoding::of_legacy_file(&bytes).map(TextEncoding::name), Some(label));

@@ -18,7 +18,7 @@ pub struct SpendingRestrictions {
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn deposit(
+pub fn latest_deposit(
     connection: &dyn Connection,
     account: AccountId,
 ) -> Result<Option<DepositResponse>, ConnectionError> {

@@ -54,7 +54,7 @@ pub fn find_collection_case(
 fn require_month_end(query: &PortfolioQuery) -> Result<Option<Day>, ConnectionError> {
     match query.as_of {
         Some(day) if !day.is_month_end() => {
-            Err(ConnectionError::invalid(format!("as_of: {day} is not the last day of a month")))
+            Err(ConnectionError::invalid_request(format!("as_of: {day} is not the last day of a month")))
         }
         as_of => Ok(as_of),
     }
@@ -63,7 +63,9 @@ fn require_month_end(query: &PortfolioQuery) -> Result<Option<Day>, ConnectionEr
 /// Rejects a month-end that some shard has not closed.
 fn require_month_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(), ConnectionError> {
     match as_of.filter(|day| business_date.is_none_or(|today| today.0 <= *day)) {
-        Some(day) => Err(ConnectionError::invalid(format!("as_of: day-end has not closed {day} yet"))),
+        Some(day) => {
+            Err(ConnectionError::invalid_request(format!("as_of: day-end has not closed {day} yet")))
+        }
         None => Ok(()),
     }
 }
@@ -105,7 +107,7 @@ pub fn vintage_curves(
 }
 
 /// Returns the number of a loan's borrower in the customer file.
-pub fn customer_of(case: &CollectionCase) -> u64 {
+pub fn borrower_customer_number(case: &CollectionCase) -> u64 {
     crate::customer::customer_number(case.account_id.0)
 }
 

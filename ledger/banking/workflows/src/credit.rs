@@ -13,7 +13,7 @@ pub mod record;
 
 use crate::order::CommandError;
 use case::CreditApplication;
-use fen_credit::{Decider, Decision, Request, Scratch};
+use fen_credit::{Decider, Decision, DecisionRequest, ScorerScratch};
 use record::{DecisionRecorder, RecordedDecision};
 use std::path::{Path, PathBuf};
 
@@ -49,7 +49,7 @@ impl<'b> DecisionService<'b> {
             return Some(("id", "is missing: it ensures that a case is decided only once"));
         }
         // Consent withdrawals are stored on the customer's shard.
-        let is_sharded = || recorder.connection.shards().is_some_and(|shards| shards > 1);
+        let is_sharded = || recorder.connection.shard_count().is_some_and(|shards| shards > 1);
         if case.account.is_none() && !case.shared.is_empty() && is_sharded() {
             return Some((
                 "account",
@@ -67,17 +67,19 @@ impl<'b> DecisionService<'b> {
     pub fn decide(
         &self,
         case: &CreditApplication,
-        scratch: &mut Scratch,
+        scratch: &mut ScorerScratch,
     ) -> Result<(Decision<'_>, RecordedDecision), CommandError> {
-        let request = Request {
+        let request = DecisionRequest {
             subject: case.subject(),
             amount: case.amount,
             is_stopped: self.stop_file.as_deref().is_some_and(Path::exists),
             shared: &case.shared,
-            ..Request::new(&case.features)
+            ..DecisionRequest::new(&case.features)
         };
         match (&self.recorder, &case.id) {
-            (Some(recorder), Some(id)) => recorder.decide((case, id), &self.decider, &request, scratch),
+            (Some(recorder), Some(id)) => {
+                recorder.decide_and_record((case, id), &self.decider, &request, scratch)
+            }
             _ => Ok((self.decider.decide(&request, scratch), RecordedDecision::default())),
         }
     }

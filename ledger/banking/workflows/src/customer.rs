@@ -23,7 +23,10 @@ pub fn customer_number(id: u128) -> u64 {
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn accounts(connection: &dyn Connection, customer: u64) -> Result<Vec<Account>, ConnectionError> {
+pub fn customer_accounts(
+    connection: &dyn Connection,
+    customer: u64,
+) -> Result<Vec<Account>, ConnectionError> {
     let search = AccountSearch {
         customer: Some(customer),
         limit: RESULTS_MAX,
@@ -37,7 +40,10 @@ pub fn accounts(connection: &dyn Connection, customer: u64) -> Result<Vec<Accoun
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn loans(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanResponse>, ConnectionError> {
+pub fn account_loans(
+    connection: &dyn Connection,
+    account: &Account,
+) -> Result<Vec<LoanResponse>, ConnectionError> {
     let ids = match connection.run_report(report_query::AccountLoans(account.id)) {
         // Ledgers of earlier releases do not support this query.
         Err(ConnectionError::Rejected(_)) => loans_disbursed_to(connection, account)?,
@@ -74,7 +80,7 @@ pub fn first_unsettled_obligation(
         return Ok(Some(UnsettledObligation::Account(account.id)));
     }
     for account in accounts {
-        let open = loans(connection, account)?.into_iter().find(|loan| loan.state == "active");
+        let open = account_loans(connection, account)?.into_iter().find(|loan| loan.state == "active");
         if let Some(loan) = open {
             return Ok(Some(UnsettledObligation::Loan(loan.id)));
         }

@@ -96,9 +96,10 @@ fn run_day_end_chunk(
 ) -> Result<DayEndReply, ConnectionError> {
     match connection.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })? {
         LoanReply::DayEnd(reply) => Ok(reply),
-        LoanReply::Product(outcome) => {
-            Err(ConnectionError::invalid(format!("the day was not closed: {}", outcome.status.name())))
-        }
+        LoanReply::Product(outcome) => Err(ConnectionError::invalid_request(format!(
+            "the day was not closed: {}",
+            outcome.status.name()
+        ))),
         LoanReply::Orders(_) => Err(ConnectionError::Unreachable(
             "unexpected response from the ledger to a day-end command".to_owned(),
         )),
@@ -153,7 +154,7 @@ mod tests {
             Connection::execute_line(&self.0, line)
         }
 
-        fn shards(&self) -> Option<usize> {
+        fn shard_count(&self) -> Option<usize> {
             None
         }
     }

@@ -25,14 +25,14 @@ use fen_connection::TextNodes;
 use fen_payments::booking_dates::RescheduledItems;
 use fen_payments::file_store::{
     FileInspection, FileStore, FileStoreError, Submission, content_of_new, erase_texts_on_all_nodes,
-    format_sum, inspect as look_at,
+    format_sum, inspect_file as look_at,
 };
-use fen_payments::item::{Item, ItemSource};
+use fen_payments::item::{ItemSource, PaymentItem};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
 use fen_payments::legacy_accounts::ResolvingSource;
-use fen_payments::preview::{PredictedRejections, preview};
+use fen_payments::preview::{PredictedRejections, preview_items};
 use fen_payments::reason::{FileError, Reason};
-use fen_payments::repeats::{self, Duplicates};
+use fen_payments::repeats::{self, DuplicateReport};
 use fen_payments::report::{lines, status_report};
 use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::RunResult;
@@ -82,7 +82,7 @@ pub struct FileCheckResult {
     /// Items that are booked on a date other than the requested one.
     pub rescheduled: Vec<RescheduledItems>,
     /// Payments that earlier files already made.
-    pub repeats: Duplicates,
+    pub repeats: DuplicateReport,
     /// Items that the ledger would reject.
     pub rejections: PredictedRejections,
     /// The file's state, if it has already been submitted.
@@ -114,7 +114,7 @@ pub struct SubmittedFile {
     /// Whether the file was new to the registry.
     pub is_new: bool,
     /// Items skipped because earlier files already paid them.
-    pub skipped: Duplicates,
+    pub skipped: DuplicateReport,
 }
 
 /// The result of erasing remittance texts.
@@ -149,7 +149,7 @@ impl LoadedRules {
     }
 
     /// Returns the wall-clock date and minute of the day in the bank's time zone.
-    fn now(&self) -> (Day, u16) {
+    fn local_day_and_minute(&self) -> (Day, u16) {
         now(&self.rules)
     }
 }
@@ -182,18 +182,22 @@ pub fn check_offline(
     message_id: Option<&str>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileCheckResult, PaymentFilesError> {
-    let now = loaded_rules.now();
+    let now = loaded_rules.local_day_and_minute();
     let submission =
         Submission { by: "", message_id, today: now.0, now, chain_max: EVENTS_MAX, only_new: false };
     let inspection = look_at(path, &loaded_rules.rules, &submission, on_progress)?;
-    Ok(FileCheckResult::of(inspection, loaded_rules, &submission))
+    Ok(FileCheckResult::from_inspection(inspection, loaded_rules, &submission))
 }
 
 impl FileCheckResult {
-    fn of(inspection: FileInspection, loaded_rules: &LoadedRules, submission: &Submission<'_>) -> Self {
+    fn from_inspection(
+        inspection: FileInspection,
+        loaded_rules: &LoadedRules,
+        submission: &Submission<'_>,
+    ) -> Self {
         Self {
             rescheduled: inspection.moved_items(&loaded_rules.rules, submission),
-            repeats: Duplicates::default(),
+            repeats: DuplicateReport::default(),
             rejections: PredictedRejections::default(),
             existing_state: None,
             today: submission.today,
@@ -227,7 +231,7 @@ impl<'b> PaymentFiles<'b> {
         Self { on_progress: Some(on_progress), ..self }
     }
 
-    fn notify(&self, event: FileEvent<'_>) {
+    fn report_progress(&self, event: FileEvent<'_>) {
         if let Some(on_progress) = self.on_progress {
             on_progress(event);
         }
@@ -246,19 +250,19 @@ impl<'b> PaymentFiles<'b> {
         Ok(self.books.business_date()?.and_then(|date| Day::from_number(date.get())))
     }
 
-    fn submission<'s>(
+    fn build_submission<'s>(
         &self,
         loaded_rules: &LoadedRules,
         submitted_by: &'s str,
         message_id: Option<&'s str>,
     ) -> Result<Submission<'s>, PaymentFilesError> {
-        let today = self.business_date()?.unwrap_or(loaded_rules.now().0);
+        let today = self.business_date()?.unwrap_or(loaded_rules.local_day_and_minute().0);
         let chain_max = self.books.batch_limits().chain;
         Ok(Submission {
             by: submitted_by,
             message_id,
             today,
-            now: loaded_rules.now(),
+            now: loaded_rules.local_day_and_minute(),
             chain_max,
             only_new: false,
         })
@@ -274,14 +278,14 @@ impl<'b> PaymentFiles<'b> {
         loaded_rules: &LoadedRules,
         message_id: Option<&str>,
     ) -> Result<FileCheckResult, PaymentFilesError> {
-        let (rules, submission) = (&loaded_rules.rules, self.submission(loaded_rules, "", message_id)?);
+        let (rules, submission) = (&loaded_rules.rules, self.build_submission(loaded_rules, "", message_id)?);
         let mut inspection =
-            look_at(path, rules, &submission, &mut |bytes| self.notify(FileEvent::Read(bytes)))?;
+            look_at(path, rules, &submission, &mut |bytes| self.report_progress(FileEvent::Read(bytes)))?;
         if self.business_date()?.is_none() {
             inspection = inspection.for_new_ledger(rules);
             check_first_date(&inspection, submission.now.0)?;
         }
-        let mut check = FileCheckResult::of(inspection, loaded_rules, &submission);
+        let mut check = FileCheckResult::from_inspection(inspection, loaded_rules, &submission);
         if let Some(known) = self.registry_entry(&check.inspection.file)? {
             if !known.file.is_same_as(&check.inspection.file) {
                 return Err(FileStoreError::Rejected(content_mismatch(&check.inspection, &known)).into());
@@ -298,7 +302,7 @@ impl<'b> PaymentFiles<'b> {
         check.repeats =
             repeats::find_duplicate_payments(&self.books, &self.store, &check.inspection, &reopen)?;
         let first_on = Day::from_number(check.inspection.file.first_on.get()).unwrap_or(Day::MIN);
-        check.rejections = preview(&self.books, rules, reopen()?.as_mut(), first_on)?;
+        check.rejections = preview_items(&self.books, rules, reopen()?.as_mut(), first_on)?;
         Ok(check)
     }
 
@@ -331,10 +335,12 @@ impl<'b> PaymentFiles<'b> {
         duplicate_policy: DuplicatePolicy,
     ) -> Result<SubmittedFile, PaymentFilesError> {
         let only_new = duplicate_policy == DuplicatePolicy::PayOnlyNew;
-        let submission = Submission { only_new, ..self.submission(loaded_rules, submitted_by, message_id)? };
+        let submission =
+            Submission { only_new, ..self.build_submission(loaded_rules, submitted_by, message_id)? };
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
-        let mut on_progress = |bytes| self.notify(FileEvent::Read(bytes));
-        let inspection = self.store.store(&self.books, path, rules, &submission, &mut on_progress)?;
+        let mut on_progress = |bytes| self.report_progress(FileEvent::Read(bytes));
+        let inspection =
+            self.store.validate_and_store(&self.books, path, rules, &submission, &mut on_progress)?;
         let known = self.registry_entry(&inspection.file)?;
         let is_new = known.is_none();
         if let (true, Err(error)) = (is_new, check_first_date(&inspection, submission.now.0)) {
@@ -344,7 +350,7 @@ impl<'b> PaymentFiles<'b> {
         let skipped = match duplicate_policy {
             DuplicatePolicy::Hold if is_new => {
                 self.hold_if_duplicates(&inspection)?;
-                Duplicates::default()
+                DuplicateReport::default()
             }
             // Also applies to a file resumed from another directory, where the skipped items are not recorded
             // yet.
@@ -354,9 +360,9 @@ impl<'b> PaymentFiles<'b> {
             DuplicatePolicy::PayOnlyNew => {
                 let count =
                     self.store.open_stored(&inspection.file)?.count_duplicates(inspection.file.items)?;
-                Duplicates { count, ..Duplicates::default() }
+                DuplicateReport { count, ..DuplicateReport::default() }
             }
-            DuplicatePolicy::Hold | DuplicatePolicy::PayAgain => Duplicates::default(),
+            DuplicatePolicy::Hold | DuplicatePolicy::PayAgain => DuplicateReport::default(),
         };
         match self.send_command(&BatchOrder::Enter(Box::new(inspection.file.clone()))) {
             Ok(entry) => {
@@ -388,23 +394,23 @@ impl<'b> PaymentFiles<'b> {
         &self,
         inspection: &FileInspection,
         is_new: bool,
-    ) -> Result<Duplicates, PaymentFilesError> {
+    ) -> Result<DuplicateReport, PaymentFilesError> {
         let stored = self.store.open_stored(&inspection.file)?;
         let found =
             repeats::find_duplicate_payments(&self.books, &self.store, inspection, &|| stored.open_items());
         let error = match &found {
-            Ok(found) if found.count == 0 => return Ok(Duplicates::default()),
+            Ok(found) if found.count == 0 => return Ok(DuplicateReport::default()),
             Ok(found) if found.new_count == 0 => {
                 let message = "the file has no new items: earlier files already paid all of them";
                 Some(
-                    FileError::of(Reason::Duplicate, "", message)
+                    FileError::with_reason(Reason::Duplicate, "", message)
                         .with_help("nothing was executed, and no action is needed"),
                 )
             }
             Ok(_) if inspection.file.acceptance != Acceptance::Items => {
                 let message = "the file is all-or-nothing, and earlier files already paid some of its items";
                 Some(
-                    FileError::of(Reason::Duplicate, "group header", message)
+                    FileError::with_reason(Reason::Duplicate, "group header", message)
                         .with_help("send the new payments in a separate file"),
                 )
             }
@@ -450,7 +456,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if there is no such file.
-    pub fn find(&self, key: u128) -> Result<BatchEntry, PaymentFilesError> {
+    pub fn find_by_key(&self, key: u128) -> Result<BatchEntry, PaymentFilesError> {
         self.by_message_id(None)?
             .into_iter()
             .find(|entry| entry.file.key == key)
@@ -461,7 +467,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn reload(&self, entry: &BatchEntry) -> Result<BatchEntry, PaymentFilesError> {
+    pub fn reload_entry(&self, entry: &BatchEntry) -> Result<BatchEntry, PaymentFilesError> {
         self.registry_entry(&entry.file)?.ok_or(PaymentFilesError::Unknown)
     }
 
@@ -479,7 +485,7 @@ impl<'b> PaymentFiles<'b> {
 
     /// Returns whether the file is stored locally, so that it can be resumed and reported on.
     pub fn is_stored_locally(&self, entry: &BatchEntry) -> bool {
-        self.store.find(entry).is_ok()
+        self.store.open_entry(entry).is_ok()
     }
 
     /// Executes the items that are due, or returns `None` if none are. Replicates the remittance texts to all
@@ -490,10 +496,10 @@ impl<'b> PaymentFiles<'b> {
     pub fn execute_due_items(&self, entry: &BatchEntry) -> Result<Option<RunResult>, PaymentFilesError> {
         let mut finished = None;
         if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
-            let stored = self.store.find(entry)?;
+            let stored = self.store.open_entry(entry)?;
             let (day, _) = now(&stored.rules);
             let mut on_progress =
-                |progress: &BatchProgress| self.notify(FileEvent::Progress(&entry.file, progress));
+                |progress: &BatchProgress| self.report_progress(FileEvent::Progress(&entry.file, progress));
             finished = Some(stored.execute(&self.books, entry, day, &mut on_progress)?);
         }
         if self.is_stored_locally(entry) {
@@ -509,13 +515,13 @@ impl<'b> PaymentFiles<'b> {
     /// Returns an error if the file is not stored locally or no node is reachable.
     pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, PaymentFilesError> {
         let Some(nodes) = &self.nodes else { return Ok(Vec::new()) };
-        Ok(self.store.find(entry)?.replicate_remittance_texts(&**nodes)?)
+        Ok(self.store.open_entry(entry)?.replicate_remittance_texts(&**nodes)?)
     }
 
     fn report_missing_nodes(&self, result: Result<Vec<String>, impl ToString>) {
         let missing = result.map_or_else(|error| error.to_string(), |missing| missing.join("; "));
         if !missing.is_empty() {
-            self.notify(FileEvent::NotReplicated(&missing));
+            self.report_progress(FileEvent::NotReplicated(&missing));
         }
     }
 
@@ -523,7 +529,11 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the file is not stored locally or the report cannot be written.
-    pub fn report(&self, entry: &BatchEntry, format: ReportFormat) -> Result<Vec<u8>, PaymentFilesError> {
+    pub fn render_report(
+        &self,
+        entry: &BatchEntry,
+        format: ReportFormat,
+    ) -> Result<Vec<u8>, PaymentFilesError> {
         let mut out = Vec::new();
         self.write_report(entry, format, &mut out)?;
         Ok(out)
@@ -542,7 +552,7 @@ impl<'b> PaymentFiles<'b> {
         if needs_outcome_fetch(&self.store, entry)? {
             self.execute_due_items(entry)?;
         }
-        let (stored, is_cancelled) = (self.store.find(entry)?, entry.state == BatchState::Cancelled);
+        let (stored, is_cancelled) = (self.store.open_entry(entry)?, entry.state == BatchState::Cancelled);
         Ok(match format {
             ReportFormat::Csv => {
                 lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::LineFormat::Csv)
@@ -564,8 +574,8 @@ impl<'b> PaymentFiles<'b> {
         entry: &BatchEntry,
         payment: Option<&str>,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
-        let item = payment.map(|id| Item { end_to_end_id: id.to_owned(), ..Item::default() });
-        let erased_locally = match self.store.find(entry) {
+        let item = payment.map(|id| PaymentItem { end_to_end_id: id.to_owned(), ..PaymentItem::default() });
+        let erased_locally = match self.store.open_entry(entry) {
             Ok(stored) => stored.erase_remittance_texts(item.as_ref())?,
             Err(error) if self.nodes.is_none() => return Err(error.into()),
             Err(_not_local) => false,
@@ -625,8 +635,8 @@ fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), Payme
     else {
         return Ok(());
     };
-    let error =
-        FileError::of(Reason::DateInvalid, "", message).with_help("check the years in the loans' dates");
+    let error = FileError::with_reason(Reason::DateInvalid, "", message)
+        .with_help("check the years in the loans' dates");
     Err(FileStoreError::Rejected(error).into())
 }
 
@@ -637,16 +647,17 @@ fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileErro
             |file: &BatchFile| format!("{} items totalling {}", file.items, format_sum(file, file.sum));
         let (registered, found) = (describe(&known.file), describe(&inspection.file));
         let message = format!("the file was registered with {registered}, but now has {found}");
-        return FileError::of(Reason::ControlSumWrong, "", message)
+        return FileError::with_reason(Reason::ControlSumWrong, "", message)
             .with_help("none of it is paid: cancel it, and submit it under a different message id");
     }
     if known.file.content == content_of_new(inspection.file.content) {
         let message = "only the new payments in this file were accepted";
-        return FileError::of(Reason::MessageDuplicate, "", message)
+        return FileError::with_reason(Reason::MessageDuplicate, "", message)
             .with_help("repeat with --only-new to resume them; to pay the others again, submit it under another --message-id");
     }
     let message = format!("message id '{}' was used for another file", inspection.file.message_id);
-    FileError::of(Reason::MessageDuplicate, "", message).with_help("use a new message id for each new file")
+    FileError::with_reason(Reason::MessageDuplicate, "", message)
+        .with_help("use a new message id for each new file")
 }
 
 /// Returns the current UTC time in ISO 20022 format.

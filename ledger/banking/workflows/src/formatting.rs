@@ -12,14 +12,14 @@ pub fn format_total(ledger: u32, total: Total) -> String {
 }
 
 /// Returns the decimal places of a ledger's currency, or 0 if the ledger number is not a currency.
-pub fn decimals(ledger: u32) -> u8 {
+pub fn currency_decimals(ledger: u32) -> u8 {
     Currency::from_number(ledger).map_or(0, Currency::decimals)
 }
 
 /// Parses an amount in major units of a ledger's currency, such as `1234.50`, into minor units. Thousands
 /// separators are not allowed, because `1,234` and `2.000` mean different things in different countries.
 pub fn parse_amount(text: &str, ledger: u32) -> Option<u128> {
-    let decimals = decimals(ledger);
+    let decimals = currency_decimals(ledger);
     // `2.000` means two thousand in some locales.
     let is_unambiguous =
         text.split_once('.').is_none_or(|(_, fraction)| fraction.len() <= usize::from(decimals));
@@ -37,12 +37,12 @@ pub fn parse_grouped_amount(text: &str, ledger: u32) -> Option<u128> {
 
 /// Returns an example amount in a ledger's currency: `1234.50`.
 pub fn example_amount(ledger: u32) -> String {
-    Money::new(123_450).display(decimals(ledger)).to_string()
+    Money::new(123_450).display(currency_decimals(ledger)).to_string()
 }
 
 /// Formats minor units in the form that [`parse_amount`] parses: `1234.50`.
 pub fn format_input(ledger: u32, minor: u128) -> String {
-    Money::new(minor).display(decimals(ledger)).to_string()
+    Money::new(minor).display(currency_decimals(ledger)).to_string()
 }
 
 /// Formats an account's balance from its holder's point of view. The bank's own asset accounts count debits

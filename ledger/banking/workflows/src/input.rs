@@ -16,7 +16,7 @@ use fen_terms::{Day, Percent, Rate};
 
 /// Returns the error for a field.
 pub fn field_error(field: &str, reason: impl Into<String>) -> FieldError {
-    FieldPath::Root.field(field).error(reason)
+    FieldPath::Root.field(field).field_error(reason)
 }
 
 /// Parses a date.
@@ -31,17 +31,17 @@ pub fn parse_date(field: &str, text: &str) -> Result<Day, FieldError> {
 ///
 /// # Errors
 /// Returns an error if the text is not a percentage from 0 to 10,000.
-pub fn percent(field: &str, text: &str) -> Result<Percent, FieldError> {
+pub fn parse_percent_field(field: &str, text: &str) -> Result<Percent, FieldError> {
     terms::parse_percent(&Json::Text(text.into()), &FieldPath::Root.field(field))
 }
 
 /// Parses an annual or a daily interest rate. The annual rate takes precedence.
 ///
 /// # Errors
-/// Same as [`percent`].
-pub fn rate(annual: Option<&str>, daily: Option<&str>) -> Result<Option<Rate>, FieldError> {
-    let annual = annual.map(|text| percent("annual_rate", text).map(Rate::annual));
-    annual.or_else(|| daily.map(|text| percent("daily_rate", text).map(Rate::daily))).transpose()
+/// Same as [`parse_percent_field`].
+pub fn parse_interest_rate(annual: Option<&str>, daily: Option<&str>) -> Result<Option<Rate>, FieldError> {
+    let annual = annual.map(|text| parse_percent_field("annual_rate", text).map(Rate::annual));
+    annual.or_else(|| daily.map(|text| parse_percent_field("daily_rate", text).map(Rate::daily))).transpose()
 }
 
 /// Converts an annual penalty rate to millionths.
@@ -61,7 +61,7 @@ pub fn penalty_rate(rate: Percent) -> Result<u32, FieldError> {
 ///
 /// # Errors
 /// Returns an error for a date before the first business date. 1970-01-01 would mean "no date".
-pub fn effective_on(on: Option<Day>) -> Result<BusinessDate, FieldError> {
+pub fn to_effective_date(on: Option<Day>) -> Result<BusinessDate, FieldError> {
     match on {
         Some(day) if day.number() <= 0 => {
             Err(field_error("effective_on", format!("{day} is before 1970-01-02: check the year")))
@@ -161,17 +161,17 @@ mod tests {
     use fen_json::command::{ExecCommand, parse_command};
     use serde_json::{Value, json};
 
-    fn exec(line: &Value) -> Result<ExecCommand, FieldError> {
+    fn parse_exec_line(line: &Value) -> Result<ExecCommand, FieldError> {
         parse_command(&fen_json::parse(&line.to_string()).unwrap())
     }
 
     fn exec_agreement(line: &Value) -> Result<AgreementAction, FieldError> {
-        let ExecCommand::Agreements(_, mut orders) = exec(line)? else { panic!("{line}") };
+        let ExecCommand::Agreements(_, mut orders) = parse_exec_line(line)? else { panic!("{line}") };
         Ok(orders.remove(0).act)
     }
 
     fn exec_loan_event(line: &Value) -> Result<LoanOrder, FieldError> {
-        let ExecCommand::Loans(_, mut events) = exec(line)? else { panic!("{line}") };
+        let ExecCommand::Loans(_, mut events) = parse_exec_line(line)? else { panic!("{line}") };
         Ok(events.remove(0).into_command())
     }
 
@@ -217,7 +217,7 @@ mod tests {
                 json!({"op": "charge", "kind": "fee", "amount": 9, "due_on": first, "effective_on": second});
             let action = charge_action(ChargeKind::Fee, Amount::new(9), first_day, second_day);
             assert_eq!(
-                effective_on(second_day).map(|on| (on, action)),
+                to_effective_date(second_day).map(|on| (on, action)),
                 exec_loan_event(&line).map(|order| (order.effective_on, order.act))
             );
             let line = json!({"op": "reschedule", "from": first, "to": second});
@@ -234,7 +234,8 @@ mod tests {
         for (annual, daily) in [(None, None), (Some("7.2"), None), (None, Some("0.05")), (Some("x"), None)] {
             let line = json!({"op": "disburse", "product_id": 1, "account_id": 2, "amount": 3, "periods": 4,
                 "annual_rate": annual, "daily_rate": daily});
-            let action = rate(annual, daily).map(|rate| disbursement_action(1, 2, 3, rate, Some(4)));
+            let action =
+                parse_interest_rate(annual, daily).map(|rate| disbursement_action(1, 2, 3, rate, Some(4)));
             assert_eq!(action, exec_loan_event(&line).map(|order| order.act));
         }
     }

@@ -16,14 +16,14 @@ const INTERBANK_DESCRIPTIONS: [(u16, &str); 6] = [
 ];
 const CARD_DESCRIPTIONS: [(u16, &str); 2] = [(9_702, "card payment"), (9_703, "card refund")];
 
-fn describe(table: &[(u16, &'static str)], transfer: &Transfer) -> Option<&'static str> {
+fn description_by_code(table: &[(u16, &'static str)], transfer: &Transfer) -> Option<&'static str> {
     table.iter().find(|(code, _)| *code == transfer.code.get()).map(|(_, name)| *name)
 }
 
 /// Returns the description of a payment with another bank, and its id. A return has the id of the returned payment.
 pub fn describe_interbank_payment(transfer: &Transfer) -> Option<(&'static str, Uuid)> {
     let id = Uuid::from_u128(transfer.user_data_128);
-    describe(&INTERBANK_DESCRIPTIONS, transfer)
+    description_by_code(&INTERBANK_DESCRIPTIONS, transfer)
         .filter(|_| id.get_version() == Some(Version::Random))
         .map(|name| (name, id))
 }
@@ -33,5 +33,5 @@ pub fn describe_card_payment(transfer: &Transfer) -> Option<&'static str> {
     let settlement = u128::from(u64::MAX) << 64 | u128::from(transfer.ledger.get()) << 12 | 0x1fc;
     let is_card =
         [transfer.debit_account_id, transfer.credit_account_id].iter().any(|id| id.get() == settlement);
-    describe(&CARD_DESCRIPTIONS, transfer).filter(|_| is_card)
+    description_by_code(&CARD_DESCRIPTIONS, transfer).filter(|_| is_card)
 }

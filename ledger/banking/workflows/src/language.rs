@@ -48,7 +48,7 @@ fn spell_english_number(number: u128) -> String {
         "eighteen",
         "nineteen",
     ];
-    const TENS: [&str; 10] =
+    const TENS_WORDS: [&str; 10] =
         ["", "", "twenty", "thirty", "forty", "fifty", "sixty", "seventy", "eighty", "ninety"];
     const SCALE_WORDS: [(u128, &str); 5] = [
         (1_000_000_000_000, "trillion"),
@@ -64,7 +64,7 @@ fn spell_english_number(number: u128) -> String {
         return word(&BELOW_TWENTY, number).to_owned();
     }
     if number < 100 {
-        let (tens, ones) = (word(&TENS, number / 10), number % 10);
+        let (tens, ones) = (word(&TENS_WORDS, number / 10), number % 10);
         return if ones == 0 { tens.to_owned() } else { format!("{tens}-{}", word(&BELOW_TWENTY, ones)) };
     }
     let (size, name) = SCALE_WORDS.into_iter().find(|(size, _)| number >= *size).unwrap_or((100, "hundred"));
@@ -97,12 +97,13 @@ fn spell_chinese_amount(ledger: u32, decimals: u8, units: u128, fraction: u128) 
 
 /// Spells out an integer in the financial numerals used on cheques.
 fn chinese_number(number: u128) -> String {
-    const NUMERALS: [char; 10] = ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
+    const CHINESE_FINANCIAL_NUMERALS: [char; 10] =
+        ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
     const CHINESE_PLACE_UNITS: [&str; 4] = ["", "拾", "佰", "仟"];
     const CHINESE_GROUP_UNITS: [&str; 10] =
         ["", "万", "亿", "万亿", "兆", "万兆", "亿兆", "万亿兆", "兆兆", "万兆兆"];
     if number == 0 {
-        return NUMERALS[0].to_string();
+        return CHINESE_FINANCIAL_NUMERALS[0].to_string();
     }
     let digits: Vec<usize> = number.to_string().bytes().map(|digit| usize::from(digit - b'0')).collect();
     let (mut out, mut has_pending_zero, mut has_group) = (String::new(), false, false);
@@ -112,9 +113,9 @@ fn chinese_number(number: u128) -> String {
             has_pending_zero = true;
         } else {
             if has_pending_zero && !out.is_empty() {
-                out.push(NUMERALS[0]);
+                out.push(CHINESE_FINANCIAL_NUMERALS[0]);
             }
-            out.push(NUMERALS[*digit]);
+            out.push(CHINESE_FINANCIAL_NUMERALS[*digit]);
             out.push_str(CHINESE_PLACE_UNITS[power % 4]);
             (has_pending_zero, has_group) = (false, true);
         }
@@ -130,7 +131,7 @@ fn chinese_number(number: u128) -> String {
 
 /// Returns the display name of a ledger term such as `special_mention` or `written off`.
 pub fn localize_term(language: Language, name: &str) -> String {
-    language.by_code("term", name).map_or_else(|| name.replace('_', " "), str::to_owned)
+    language.message_for_code("term", name).map_or_else(|| name.replace('_', " "), str::to_owned)
 }
 
 #[cfg(test)]

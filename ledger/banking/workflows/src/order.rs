@@ -125,7 +125,7 @@ pub fn submit_loan_event(
     on: Option<Day>,
     act: LoanAction,
 ) -> Result<CommandOutcome, CommandError> {
-    execute_loan_command(books, LoanOrder { id, loan_id, effective_on: input::effective_on(on)?, act })
+    execute_loan_command(books, LoanOrder { id, loan_id, effective_on: input::to_effective_date(on)?, act })
 }
 
 /// Validates and sends an account agreement command.
@@ -151,7 +151,7 @@ pub fn change_agreement(
     on: Option<Day>,
     act: AgreementAction,
 ) -> Result<CommandOutcome, CommandError> {
-    let (account_id, effective_on) = (AccountId::new(account), input::effective_on(on)?);
+    let (account_id, effective_on) = (AccountId::new(account), input::to_effective_date(on)?);
     execute_agreement_command(books, AgreementOrder { account_id, effective_on, act })
 }
 
@@ -220,7 +220,7 @@ fn first_loan_number(
             return Ok(number);
         }
     }
-    Err(ConnectionError::invalid("no loan number is free"))
+    Err(ConnectionError::invalid_request("no loan number is free"))
 }
 
 #[cfg(test)]

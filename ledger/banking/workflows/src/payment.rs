@@ -112,11 +112,12 @@ pub fn reverse_operation_of(
 ) -> Result<(u128, CommandOutcome), CommandError> {
     if fen_book::voucher::is_voucher(payment) {
         if reversed_payment_id(payment).is_some() {
-            return Err(
-                ConnectionError::invalid("this transfer reversed a voucher: post a new voucher").into()
-            );
+            return Err(ConnectionError::invalid_request(
+                "this transfer reversed a voucher: post a new voucher",
+            )
+            .into());
         }
-        return crate::voucher::reverse(books, payment.user_data_128);
+        return crate::voucher::reverse_voucher(books, payment.user_data_128);
     }
     let mut rejected_attempts = 0;
     loop {
@@ -141,7 +142,7 @@ fn try_reverse(
     rejected_attempts: u64,
 ) -> Result<(u128, CommandOutcome), CommandError> {
     if let Some(reason) = irreversible_reason(payment) {
-        return Err(ConnectionError::invalid(reason).into());
+        return Err(ConnectionError::invalid_request(reason).into());
     }
     if let Some(legs) =
         exchange::reversal_chain(books, payment, rejected_attempts).map_err(to_connection_error)?
@@ -206,7 +207,7 @@ fn to_connection_error(error: AccountingError) -> ConnectionError {
     match error {
         AccountingError::Books(error) => error,
         AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => {
-            ConnectionError::invalid(error.to_string())
+            ConnectionError::invalid_request(error.to_string())
         }
     }
 }
@@ -283,8 +284,12 @@ mod tests {
         run(json!({"op": "day_end", "through": "2027-01-31"}));
         run(json!({"op": "close_period", "through": "2026-12-31"}));
         let accounts = (AccountId::new(1), AccountId::new(2));
-        let entry =
-            late::entry(TransferId::new(9), accounts, (50_000, 156), Day::parse("2027-01-15").unwrap());
+        let entry = late::build_late_entry(
+            TransferId::new(9),
+            accounts,
+            (50_000, 156),
+            Day::parse("2027-01-15").unwrap(),
+        );
         assert_eq!(post_transfers(books, &[entry]).unwrap().status, "created");
         // The entry's effective date is now in a closed period too.
         run(json!({"op": "close_period", "through": "2027-01-31"}));

@@ -1,4 +1,4 @@
-//! Posts, reverses and lists manual journal vouchers. [`fen_accounting::voucher`] defines their transfers.
+//! Posts, reverses and lists manual journal vouchers. [`fen_accounting::sample_voucher`] defines their transfers.
 //!
 //! The narrative is stored before the voucher is submitted, so that it exists when an approver executes the
 //! proposal. A stored narrative is shown only if it matches the checksum in the ledger.
@@ -6,7 +6,7 @@
 use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome};
 use fen_accounting::PostingSide;
-use fen_accounting::voucher::{Voucher, leg_ids, lines_of, reversal};
+use fen_accounting::voucher::{Voucher, build_reversal_chain, leg_ids, lines_from_legs};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
 use fen_book::{BusinessDate, Code, CreateTransferStatus, Outcome, Transfer, TransferId};
@@ -43,7 +43,7 @@ impl PostedVoucher {
     }
 }
 
-fn outcome_at(transfer: &Transfer, status: &str) -> CommandOutcome {
+fn outcome_from_transfer(transfer: &Transfer, status: &str) -> CommandOutcome {
     CommandOutcome::from(&Outcome { timestamp: transfer.timestamp, status })
 }
 
@@ -60,7 +60,7 @@ fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandO
 ///
 /// # Errors
 /// Returns an error if the voucher is invalid, awaits approval or has no outcome. A retry is idempotent.
-pub fn post(
+pub fn post_voucher(
     books: &dyn Connection,
     file: Option<&dyn CustomerFile>,
     voucher: &Voucher,
@@ -68,14 +68,17 @@ pub fn post(
     // The checksum covers the narrative in the form in which the customer file stores it.
     let stored = CustomerDetails::default().with(DetailField::Notes, &voucher.narrative);
     let voucher = Voucher { narrative: stored.get(DetailField::Notes).to_owned(), ..voucher.clone() };
-    let legs = voucher.legs().map_err(|error| {
+    let legs = voucher.build_legs().map_err(|error| {
         let (field, reason) = error.field_and_reason();
         field_error(&field, reason)
     })?;
     if let Some(existing) = books.transfer(TransferId::new(voucher.id))? {
         let is_same = is_voucher(&existing)
             && (existing.user_data_64, existing.ledger.get()) == (voucher.checksum(), voucher.ledger);
-        return Ok(outcome_at(&existing, if is_same { "exists" } else { "exists_with_different_voucher" }));
+        return Ok(outcome_from_transfer(
+            &existing,
+            if is_same { "exists" } else { "exists_with_different_voucher" },
+        ));
     }
     let file = file.ok_or_else(|| field_error("narrative", "cannot be stored: there is no customer file"))?;
     let payer = legs.first().map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
@@ -84,7 +87,7 @@ pub fn post(
 }
 
 /// Returns the legs of a voucher, or none if it does not exist.
-fn legs_of(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, ConnectionError> {
+fn lookup_voucher_legs(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, ConnectionError> {
     let found = books.transfers(leg_ids(id).collect())?;
     let legs =
         found.into_iter().map_while(|leg| leg.filter(|leg| is_voucher(leg) && leg.user_data_128 == id));
@@ -95,7 +98,7 @@ fn legs_of(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, Connection
 }
 
 /// Returns the transfer that reversed the first leg of a voucher, if there is one.
-fn reversal_of(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
+fn find_reversal(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
     let ids = (0..REVERSAL_ATTEMPTS_MAX).map(|attempts| further_reversal_id(TransferId::new(id), attempts));
     Ok(books.transfers(ids.collect())?.into_iter().flatten().next())
 }
@@ -106,17 +109,17 @@ fn reversal_of(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, Con
 /// # Errors
 /// Returns an error if the voucher does not exist, or if the reversal awaits approval or has no outcome. A
 /// retry is idempotent.
-pub fn reverse(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome), CommandError> {
-    let legs = legs_of(books, id)?;
+pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome), CommandError> {
+    let legs = lookup_voucher_legs(books, id)?;
     if legs.is_empty() {
         return Err(field_error("id", format!("there is no voucher {id}")).into());
     }
-    if let Some(existing) = reversal_of(books, id)? {
-        return Ok((existing.id.get(), outcome_at(&existing, "exists")));
+    if let Some(existing) = find_reversal(books, id)? {
+        return Ok((existing.id.get(), outcome_from_transfer(&existing, "exists")));
     }
     let mut rejected_attempts = vec![0; legs.len()];
     loop {
-        let chain = reversal(&legs, &rejected_attempts);
+        let chain = build_reversal_chain(&legs, &rejected_attempts);
         let (index, outcome) = submit(books, &chain)?;
         let attempts = rejected_attempts.get_mut(index).filter(|_| outcome.status == "id_already_failed");
         match attempts.filter(|attempts| **attempts + 1 < REVERSAL_ATTEMPTS_MAX) {
@@ -152,7 +155,7 @@ fn booked_voucher_ids(books: &dyn Connection, first: Day, last: Day) -> Result<V
 ///
 /// # Errors
 /// Same as [`Connection::read`].
-pub fn list(
+pub fn list_vouchers(
     books: &dyn Connection,
     file: Option<&dyn CustomerFile>,
     first: Day,
@@ -165,24 +168,26 @@ pub fn list(
     // A search does not return booking dates, so the period is halved until it is one day.
     if first < last {
         let middle = first.plus_days(i64::from(first.days_until(last) / 2)).unwrap_or(first);
-        let mut vouchers = list(books, file, first, middle)?;
-        vouchers.extend(list(books, file, middle.plus_days(1).unwrap_or(last), last)?);
+        let mut vouchers = list_vouchers(books, file, first, middle)?;
+        vouchers.extend(list_vouchers(books, file, middle.plus_days(1).unwrap_or(last), last)?);
         return Ok(vouchers);
     }
     let keys: Vec<u64> = ids.iter().copied().map(text_key).collect();
-    let mut narratives = file.map(|file| file.purposes(&keys)).transpose()?.unwrap_or_default().into_iter();
+    let mut narratives =
+        file.map(|file| file.lookup_payment_purposes(&keys)).transpose()?.unwrap_or_default().into_iter();
     let mut vouchers = Vec::new();
     for id in ids {
-        let (legs, narrative) = (legs_of(books, id)?, narratives.next().flatten().unwrap_or_default());
+        let (legs, narrative) =
+            (lookup_voucher_legs(books, id)?, narratives.next().flatten().unwrap_or_default());
         let Some(leg) = legs.first() else { continue };
-        let mut voucher = Voucher { id, ledger: leg.ledger.get(), lines: lines_of(&legs), narrative };
+        let mut voucher = Voucher { id, ledger: leg.ledger.get(), lines: lines_from_legs(&legs), narrative };
         if voucher.checksum() != leg.user_data_64 {
             voucher.narrative.clear();
         }
         vouchers.push(PostedVoucher {
             voucher,
             booked_on: first,
-            is_reversed: reversal_of(books, id)?.is_some(),
+            is_reversed: find_reversal(books, id)?.is_some(),
         });
     }
     Ok(vouchers)
@@ -240,7 +245,8 @@ mod tests {
             });
             Voucher { id, ledger: 156, lines: lines.to_vec(), narrative: "Bonus".to_owned() }
         };
-        let status = |voucher: &Voucher| post(books, Some(&DiscardingCustomerFile), voucher).unwrap().status;
+        let status =
+            |voucher: &Voucher| post_voucher(books, Some(&DiscardingCustomerFile), voucher).unwrap().status;
         let (debit, credit) = (PostingSide::Debit, PostingSide::Credit);
 
         let unfunded = voucher(70, [(1, debit, 70), (2, debit, 30), (3, credit, 100)]);
@@ -255,13 +261,16 @@ mod tests {
 
         pay(80, 2, 1);
         assert_eq!(
-            (reverse(books, 71).unwrap().1.status, balances()),
+            (reverse_voucher(books, 71).unwrap().1.status, balances()),
             ("exceeds_credits".to_owned(), [0, 70])
         );
         pay(81, 1, 2);
         for expected in ["created", "exists"] {
-            assert_eq!((reverse(books, 71).unwrap().1.status, balances()), (expected.to_owned(), [0, 0]));
+            assert_eq!(
+                (reverse_voucher(books, 71).unwrap().1.status, balances()),
+                (expected.to_owned(), [0, 0])
+            );
         }
-        assert!(reverse(books, 80).is_err(), "a payment is not a voucher");
+        assert!(reverse_voucher(books, 80).is_err(), "a payment is not a voucher");
     }
 }

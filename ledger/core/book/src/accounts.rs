@@ -123,7 +123,7 @@ impl Accounts {
 
     /// Packs the accounts whose flag, by slot, is set.
     pub(crate) fn pack_cold_accounts(&mut self, is_cold: &[bool]) {
-        self.table.pack(&|slot, _| is_cold[slot]);
+        self.table.pack_cold_records(&|slot, _| is_cold[slot]);
         self.packed_index.take_from(&mut self.index, &|slot| is_cold[slot_to_index(AccountSlot::new(slot))]);
     }
 

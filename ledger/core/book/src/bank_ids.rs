@@ -57,7 +57,7 @@ impl HighestIds {
     }
 
     /// Records all ids of another set.
-    pub(crate) fn include(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         for id in other.0 {
             self.record(id);
         }

@@ -183,7 +183,7 @@ impl Book {
 
     /// Evicts the full chunk `number`, which storage has sealed and indexed. No result changes.
     pub fn forget_chunk(&mut self, number: u32) {
-        self.tail.evict(number);
+        self.tail.evict_chunk(number);
     }
 
     /// Frees the temporary copies that access to the records of another shard's customers has created. Each

@@ -15,7 +15,7 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::home::{Home, home};
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
-use crate::loan::register::{Borrower, customer};
+use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::spending_change::SpendingChange;
 use fen_terms::{Day, named};
@@ -153,8 +153,8 @@ pub(crate) fn loan_debt_of(
 ) -> i128 {
     let products = loans.products.iter().filter(|(_, versions)| versions.current().ledger == ledger);
     let lent = products.filter_map(|(product_id, _)| {
-        let borrower = Borrower { product_id: *product_id, customer: customer(account) };
-        loans.register.owed_by(borrower, accounts)
+        let borrower = BorrowerKey { product_id: *product_id, customer: customer_id_of(account) };
+        loans.register.principal_owed_by(borrower, accounts)
     });
     lent.map(Money::get).fold(0, i128::saturating_add)
 }
@@ -201,7 +201,7 @@ pub(crate) fn available_balance(account: &Account) -> i128 {
 impl Customers {
     /// Returns the account's customer, if they have a record.
     pub fn owner_of(&self, account: AccountId) -> Option<&Customer> {
-        self.by_number.get(&customer(account))
+        self.by_number.get(&customer_id_of(account))
     }
 
     /// Returns whether any customer is restricted.
@@ -212,15 +212,15 @@ impl Customers {
 
     /// Returns the state of the account's customer if they are restricted. The state applies whether or not
     /// the record lists this account.
-    pub(crate) fn restriction(&self, account: AccountId) -> Option<CustomerState> {
-        let number = customer(account);
+    pub(crate) fn restricted_state(&self, account: AccountId) -> Option<CustomerState> {
+        let number = customer_id_of(account);
         let is_restricted = self.restricted.contains(&number) && home(account) != Home::Everywhere;
         is_restricted.then(|| self.by_number.get(&number).map(|entry| entry.record.state)).flatten()
     }
 
     /// Updates the set of restricted customers after a record was set.
     pub(crate) fn update_restricted(&mut self, account: AccountId) {
-        let number = customer(account);
+        let number = customer_id_of(account);
         if self.may_pay(account) {
             self.restricted.remove(&number);
         } else {
@@ -244,7 +244,8 @@ impl Customers {
 
     /// Registers a newly opened account. Returns whether its customer has a record.
     pub(crate) fn register_account(&mut self, account: AccountId, slot: AccountSlot) -> bool {
-        let entry = self.by_number.get_mut(&customer(account)).filter(|_| home(account) != Home::Everywhere);
+        let entry =
+            self.by_number.get_mut(&customer_id_of(account)).filter(|_| home(account) != Home::Everywhere);
         entry.map(|entry| entry.accounts.insert(slot)).is_some()
     }
 
@@ -255,13 +256,13 @@ impl Customers {
         change: (u128, u128),
         reserved_on: Option<Day>,
     ) {
-        if let Some(entry) = self.by_number.get_mut(&customer(account)) {
+        if let Some(entry) = self.by_number.get_mut(&customer_id_of(account)) {
             entry.paid.record_spending(today, change, reserved_on);
         }
     }
 
     pub(crate) fn record_change(&mut self, change: &SpendingChange) {
-        if let Some(entry) = self.by_number.get_mut(&customer(change.account)) {
+        if let Some(entry) = self.by_number.get_mut(&customer_id_of(change.account)) {
             entry.record_change(change);
         }
     }

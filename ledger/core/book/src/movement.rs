@@ -57,23 +57,27 @@ impl Movement {
     /// the record, as with forged data. In that case they wrap around.
     pub fn post(self, balances: &mut Balances, side: AccountSide) -> bool {
         let (pending, posted) = side.pending_and_posted_mut(balances);
-        add(pending, self.reserved) & subtract(pending, self.released) & add(posted, self.posted)
+        add_to_balance(pending, self.reserved)
+            & subtract_from_balance(pending, self.released)
+            & add_to_balance(posted, self.posted)
     }
 
-    /// The inverse of [`Movement::post`]: restores the balances from before the record.
+    /// The inverse of [`Movement::record_posted_interest`]: restores the balances from before the record.
     pub fn revert(self, balances: &mut Balances, side: AccountSide) -> bool {
         let (pending, posted) = side.pending_and_posted_mut(balances);
-        add(pending, self.released) & subtract(pending, self.reserved) & subtract(posted, self.posted)
+        add_to_balance(pending, self.released)
+            & subtract_from_balance(pending, self.reserved)
+            & subtract_from_balance(posted, self.posted)
     }
 }
 
-fn add(balance: &mut Amount, amount: Amount) -> bool {
+fn add_to_balance(balance: &mut Amount, amount: Amount) -> bool {
     let (sum, wraps) = balance.get().overflowing_add(amount.get());
     *balance = Amount::new(sum);
     !wraps
 }
 
-fn subtract(balance: &mut Amount, amount: Amount) -> bool {
+fn subtract_from_balance(balance: &mut Amount, amount: Amount) -> bool {
     let (difference, wraps) = balance.get().overflowing_sub(amount.get());
     *balance = Amount::new(difference);
     !wraps

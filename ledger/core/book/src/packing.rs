@@ -22,9 +22,9 @@ impl Book {
         if is_cold.contains(&true) {
             let is_cold_account = |slot: AccountSlot| is_cold[slot_to_index(slot)];
             self.loans.register.pack_moved();
-            self.deposits.records.pack(&|_, deposit| is_cold_account(deposit.account));
-            self.decisions.records.pack(&|_, decision| !decision.is_served());
-            self.receivables.pack(&|debtor| !accounts.serves(debtor));
+            self.deposits.records.pack_cold_records(&|_, deposit| is_cold_account(deposit.account));
+            self.decisions.records.pack_cold_records(&|_, decision| !decision.is_served());
+            self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor));
             self.accounts.pack_cold_accounts(&is_cold);
         }
         self.accounts.packed_for.clone_from(&self.accounts.served);

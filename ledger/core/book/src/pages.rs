@@ -73,11 +73,11 @@ pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
 /// An in-memory page. Aligned so that a 128-byte record spans two cache lines rather than three.
 #[derive(FromBytes)]
 #[repr(C, align(64))]
-struct Page<T, const PER_PAGE: usize>([T; PER_PAGE]);
+struct AlignedPage<T, const PER_PAGE: usize>([T; PER_PAGE]);
 
 /// The representation of a page in memory.
 enum StoredPage<T, const PER_PAGE: usize> {
-    Plain(Box<Page<T, PER_PAGE>>),
+    Plain(Box<AlignedPage<T, PER_PAGE>>),
     Packed(Box<PackedPage<T>>),
     /// Some records are only in the checkpoint.
     Sparse(Box<SparsePage<T>>),
@@ -116,8 +116,8 @@ pub struct PagedTable<T, const PER_PAGE: usize> {
     clippy::unnecessary_box_returns,
     reason = "a page is allocated directly on the heap, never on the stack"
 )]
-fn empty_page<T: Record, const PER_PAGE: usize>() -> Box<Page<T, PER_PAGE>> {
-    Page::new_box_zeroed().expect("allocating a page succeeds")
+fn empty_page<T: Record, const PER_PAGE: usize>() -> Box<AlignedPage<T, PER_PAGE>> {
+    AlignedPage::new_box_zeroed().expect("allocating a page succeeds")
 }
 
 /// Returns the number of records that fit in a page.
@@ -160,14 +160,14 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         clippy::arithmetic_side_effects,
         reason = "a page holds at least one record, so the divisor is never zero"
     )]
-    fn locate(slot: usize) -> (usize, usize) {
+    fn page_and_index(slot: usize) -> (usize, usize) {
         (slot / PER_PAGE, slot % PER_PAGE)
     }
 
     /// Returns the record in `slot`, which must exist.
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
-        let (page, index_in_page) = Self::locate(slot);
+        let (page, index_in_page) = Self::page_and_index(slot);
         if let StoredPage::Plain(page) = &self.pages[page] {
             return &page.0[index_in_page];
         }
@@ -191,7 +191,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Starts loading the record in `slot` into the CPU cache, unless its page is packed or partly evicted.
     #[inline]
     pub(crate) fn prefetch(&self, slot: usize) {
-        let (page, index_in_page) = Self::locate(slot);
+        let (page, index_in_page) = Self::page_and_index(slot);
         if let Some(StoredPage::Plain(page)) = self.pages.get(page) {
             crate::cpu_cache::prefetch(&page.0[index_in_page]);
         }
@@ -201,7 +201,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// a page, so scans use it.
     #[inline]
     pub(crate) fn read(&self, slot: usize) -> T {
-        let (page, index_in_page) = Self::locate(slot);
+        let (page, index_in_page) = Self::page_and_index(slot);
         self.read_in_page(page, index_in_page)
     }
 
@@ -220,7 +220,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Returns a mutable reference to the record in `slot`, which must exist.
     #[inline]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
-        let (page, index_in_page) = Self::locate(slot);
+        let (page, index_in_page) = Self::page_and_index(slot);
         if self.states[page] != PageCheckpointState::Dirty {
             self.mark_dirty(page, index_in_page);
         }
@@ -268,7 +268,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     /// Packs the records that `is_cold` selects by slot and value.
-    pub(crate) fn pack(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
+    pub(crate) fn pack_cold_records(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
         for page in 0..self.pages.len() {
             if matches!(self.pages[page], StoredPage::Sparse(_) | StoredPage::Absent) {
                 continue;
@@ -313,7 +313,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
                 return;
             }
-            let copy = self.copy(page);
+            let copy = self.copy_frozen_page(page);
             self.copies.push(copy);
         }
         self.states[page] = PageCheckpointState::Dirty;
@@ -328,7 +328,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     /// Copies a page in its state at the freeze.
-    fn copy(&mut self, page: usize) -> PageCopy {
+    fn copy_frozen_page(&mut self, page: usize) -> PageCopy {
         let mut bytes = match &self.pages[page] {
             StoredPage::Plain(page) => page_bytes(&page.0),
             StoredPage::Packed(_) | StoredPage::Sparse(_) | StoredPage::Absent => {
@@ -385,7 +385,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
                 } else {
                     PageCheckpointState::Dirty
                 };
-                pages.push(self.copy(page));
+                pages.push(self.copy_frozen_page(page));
             }
             self.next_frozen = page.saturating_add(1);
         }
@@ -397,7 +397,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     /// Appends a checkpoint page while the table is being restored.
     pub(crate) fn restore_page(&mut self, bytes: &[u8]) {
-        let mut page: Box<Page<T, PER_PAGE>> = empty_page();
+        let mut page: Box<AlignedPage<T, PER_PAGE>> = empty_page();
         let records = page.0.as_mut_bytes();
         records.copy_from_slice(&bytes[..records.len()]);
         self.pages.push(StoredPage::Plain(page));
@@ -439,20 +439,20 @@ mod tests {
     const PER_PAGE: usize = per_page::<LargeRecord>();
 
     #[derive(Clone, Debug)]
-    enum Step {
+    enum TableOperation {
         Push,
         Write(usize, u64),
         Freeze,
         Take(usize),
     }
 
-    fn step() -> impl Strategy<Value = Step> {
+    fn operation_strategy() -> impl Strategy<Value = TableOperation> {
         prop_oneof![
-            2 => Just(Step::Push),
+            2 => Just(TableOperation::Push),
             // Favour a few slots so that they are written repeatedly.
-            12 => (prop_oneof![0..3_usize, any::<usize>()], any::<u64>()).prop_map(|(index, value)| Step::Write(index, value)),
-            1 => Just(Step::Freeze),
-            2 => (1..4_usize).prop_map(Step::Take),
+            12 => (prop_oneof![0..3_usize, any::<usize>()], any::<u64>()).prop_map(|(index, value)| TableOperation::Write(index, value)),
+            1 => Just(TableOperation::Freeze),
+            2 => (1..4_usize).prop_map(TableOperation::Take),
         ]
     }
 
@@ -470,7 +470,7 @@ mod tests {
             let value = u128::from(random) << (step % 96);
             let slot = usize::try_from(random >> 8).unwrap() % plain.len();
             match random % 32 {
-                0 => packed.pack(&|other, _| other % 7 <= slot % 7),
+                0 => packed.pack_cold_records(&|other, _| other % 7 <= slot % 7),
                 1..=3 => packed.release_unpacked(),
                 4..=6 if !plain.has_frozen() => assert_eq!(packed.freeze(), plain.freeze()),
                 7..=9 => assert!(packed.take_frozen(1) == plain.take_frozen(1), "step {step}"),
@@ -488,27 +488,27 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(200))]
         #[test]
-        fn checkpoints_are_consistent_under_concurrent_writes(steps in vec(step(), 1..400)) {
+        fn checkpoints_are_consistent_under_concurrent_writes(steps in vec(operation_strategy(), 1..400)) {
             let mut table = PagedTable::<LargeRecord, PER_PAGE>::new();
             let (mut model, mut at_freeze): (Vec<u64>, Vec<u64>) = (Vec::new(), Vec::new());
             let (mut disk, mut seen_pages) = (BTreeMap::new(), Vec::new());
-            for step in steps.into_iter().chain([Step::Take(1_000), Step::Take(1_000), Step::Freeze, Step::Take(1_000)]) {
+            for step in steps.into_iter().chain([TableOperation::Take(1_000), TableOperation::Take(1_000), TableOperation::Freeze, TableOperation::Take(1_000)]) {
                 match step {
-                    Step::Push => {
+                    TableOperation::Push => {
                         table.push([[7; 32]; 32]);
                         model.push(7);
                     }
-                    Step::Write(index, value) if !model.is_empty() => {
+                    TableOperation::Write(index, value) if !model.is_empty() => {
                         let slot = index % model.len();
                         table.get_mut(slot)[31][31] = value;
                         model[slot] = value;
                     }
-                    Step::Freeze if !table.has_frozen() => {
+                    TableOperation::Freeze if !table.has_frozen() => {
                         table.freeze();
                         at_freeze.clone_from(&model);
                         seen_pages.clear();
                     }
-                    Step::Take(pages_max) => {
+                    TableOperation::Take(pages_max) => {
                         let was_running = table.has_frozen();
                         for copy in table.take_frozen(pages_max) {
                             prop_assert!(!seen_pages.contains(&copy.page), "page {} was returned twice", copy.page);
@@ -524,7 +524,7 @@ mod tests {
                             }
                         }
                     }
-                    Step::Write(..) | Step::Freeze => {}
+                    TableOperation::Write(..) | TableOperation::Freeze => {}
                 }
             }
             prop_assert!(!table.has_frozen());

@@ -113,14 +113,14 @@ impl Pendings {
         self.index.is_empty()
     }
 
-    fn find(&self, id: TransferId) -> Option<usize> {
-        let has_id = |position| self.table.get(index_of(position)).transfer.id == id;
-        self.index.find(hash_of(id.get()), has_id).map(index_of)
+    fn find_position(&self, id: TransferId) -> Option<usize> {
+        let has_id = |position| self.table.get(position_to_usize(position)).transfer.id == id;
+        self.index.find(hash_of(id.get()), has_id).map(position_to_usize)
     }
 
     /// Returns the open pending transfer with this id.
     pub fn get(&self, id: TransferId) -> Option<&Pending> {
-        self.find(id).map(|position| self.table.get(position))
+        self.find_position(id).map(|position| self.table.get(position))
     }
 
     pub(crate) fn open(&mut self, pending: Pending) {
@@ -185,7 +185,7 @@ impl Pendings {
 
     /// Removes and returns the pending transfer with this id, which must be open.
     pub(crate) fn close(&mut self, id: TransferId) -> Pending {
-        let position = self.find(id).expect("only an open pending transfer is closed");
+        let position = self.find_position(id).expect("only an open pending transfer is closed");
         let pending = *self.table.get(position);
         let timestamp = pending.transfer.timestamp;
         let slot = u32::try_from(position).expect("it was indexed under a 32-bit slot");
@@ -277,7 +277,7 @@ impl Pendings {
     #[inline]
     pub(crate) fn prefetch(&self, hash: u32) {
         if let Some(position) = self.index.candidate(hash) {
-            self.table.prefetch(index_of(position));
+            self.table.prefetch(position_to_usize(position));
         }
     }
 
@@ -290,6 +290,6 @@ impl Pendings {
     }
 }
 
-fn index_of(position: u32) -> usize {
+fn position_to_usize(position: u32) -> usize {
     usize::try_from(position).unwrap_or(usize::MAX)
 }

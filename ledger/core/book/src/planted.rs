@@ -7,7 +7,7 @@
 
 use crate::book::Book;
 use crate::command::Command;
-use crate::loan::register::{Borrower, OpenLoansByBorrower};
+use crate::loan::register::{BorrowerKey, OpenLoansByBorrower};
 use crate::quantity::TransferId;
 use crate::transfer::{Transfer, TransferFlags};
 use std::sync::{Mutex, PoisonError};
@@ -61,7 +61,7 @@ pub fn inject_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) 
     let borrower_of = |slot| {
         let borrower = register.borrower(slot, &book.accounts);
         let offset = if separately { u128::from(slot) } else { 0 };
-        Borrower { customer: borrower.customer.saturating_add(offset), ..borrower }
+        BorrowerKey { customer: borrower.customer.saturating_add(offset), ..borrower }
     };
     let (borrowers, _) = OpenLoansByBorrower::restore(register.len(), listed.iter().copied(), borrower_of);
     book.loans.register.borrowers = borrowers;

@@ -135,11 +135,11 @@ impl Prefetch {
         self.timestamps.insert(timestamp);
     }
 
-    pub(crate) fn record(&self, id: TransferId) -> Option<&Transfer> {
+    pub(crate) fn find_record(&self, id: TransferId) -> Option<&Transfer> {
         if self.transfers.is_empty() { None } else { self.transfers.get(&id) }
     }
 
-    pub(crate) fn resolution(&self, pending_id: TransferId) -> Option<&Transfer> {
+    pub(crate) fn resolving_transfer(&self, pending_id: TransferId) -> Option<&Transfer> {
         if self.resolutions.is_empty() { None } else { self.resolutions.get(&pending_id) }
     }
 

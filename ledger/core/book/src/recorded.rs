@@ -32,16 +32,16 @@ pub(crate) struct RecordedReservationTotals {
 
 const RESERVED_TOTAL_INVARIANT: &str = "the reserved total fits in the account's pending balance";
 
-fn index_of(position: u32) -> usize {
+fn position_to_usize(position: u32) -> usize {
     usize::try_from(position).unwrap_or(usize::MAX)
 }
 
-fn hash(account: AccountSlot) -> u32 {
+fn hash_account_slot(account: AccountSlot) -> u32 {
     hash_of(u128::from(account.get()))
 }
 
 impl AccountReservationTotals {
-    fn side(&mut self, side: AccountSide) -> &mut Amount {
+    fn side_total_mut(&mut self, side: AccountSide) -> &mut Amount {
         match side {
             AccountSide::Debit => &mut self.debits,
             AccountSide::Credit => &mut self.credits,
@@ -50,19 +50,22 @@ impl AccountReservationTotals {
 }
 
 impl RecordedReservationTotals {
-    fn find(&self, account: AccountSlot) -> Option<u32> {
+    fn find_position(&self, account: AccountSlot) -> Option<u32> {
         if self.index.is_empty() {
             return None;
         }
-        self.index.find(hash(account), |position| self.sums[index_of(position)].account == account)
+        self.index.find(hash_account_slot(account), |position| {
+            self.sums[position_to_usize(position)].account == account
+        })
     }
 
     /// Adds a reservation.
     pub(crate) fn add(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
-        let position = self.find(account).unwrap_or_else(|| self.insert_account(account));
-        let sum = &mut self.sums[index_of(position)];
+        let position = self.find_position(account).unwrap_or_else(|| self.insert_account(account));
+        let sum = &mut self.sums[position_to_usize(position)];
         sum.reservations = sum.reservations.checked_add(1).expect("a shard has fewer than 2^32 reservations");
-        *sum.side(side) = sum.side(side).checked_add(amount).expect(RESERVED_TOTAL_INVARIANT);
+        *sum.side_total_mut(side) =
+            sum.side_total_mut(side).checked_add(amount).expect(RESERVED_TOTAL_INVARIANT);
     }
 
     fn insert_account(&mut self, account: AccountSlot) -> u32 {
@@ -71,26 +74,30 @@ impl RecordedReservationTotals {
             self.sums.push(AccountReservationTotals::default());
             u32::try_from(self.sums.len().saturating_sub(1)).expect("a shard has fewer than 2^32 accounts")
         });
-        self.sums[index_of(position)] = sum;
-        self.index.insert(hash(account), position);
+        self.sums[position_to_usize(position)] = sum;
+        self.index.insert(hash_account_slot(account), position);
         position
     }
 
     /// Removes a reservation that has ended and released `amount`.
     pub(crate) fn release(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
-        let position = self.find(account).expect("a released amount must have been reserved");
-        let sum = &mut self.sums[index_of(position)];
-        *sum.side(side) = sum.side(side).checked_sub(amount).expect(RESERVED_TOTAL_INVARIANT);
+        let position = self.find_position(account).expect("a released amount must have been reserved");
+        let sum = &mut self.sums[position_to_usize(position)];
+        *sum.side_total_mut(side) =
+            sum.side_total_mut(side).checked_sub(amount).expect(RESERVED_TOTAL_INVARIANT);
         sum.reservations = sum.reservations.saturating_sub(1);
         if sum.reservations == 0 {
-            self.index.remove(hash(account), position);
+            self.index.remove(hash_account_slot(account), position);
             self.free.push(position);
         }
     }
 
     /// Returns the account's current balances with only the recorded reservations as pending amounts.
     pub(crate) fn recorded_balances(&self, account: AccountSlot, balances: Balances) -> Balances {
-        let sum = self.find(account).map(|position| self.sums[index_of(position)]).unwrap_or_default();
+        let sum = self
+            .find_position(account)
+            .map(|position| self.sums[position_to_usize(position)])
+            .unwrap_or_default();
         Balances { debits_pending: sum.debits, credits_pending: sum.credits, ..balances }
     }
 }

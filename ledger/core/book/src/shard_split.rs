@@ -30,7 +30,7 @@ impl Book {
 
     /// Separates the loans of the moving customers from all others, in a single pass.
     pub fn split_loans(&mut self, moving: &Slots, side: Side) {
-        self.decisions.split(moving, side);
+        self.decisions.apply_shard_split(moving, side);
         let Self { loans, accounts, .. } = self;
         let today = loans.today();
         let mut moved: BTreeMap<ProductId, ProductUnbilledInterest> = BTreeMap::new();
@@ -47,7 +47,7 @@ impl Book {
             let (_, unbilled) = loans.posted_state(slot, accounts);
             let product_id = loans.register.agreement(slot).product_id;
             if moves {
-                moved.entry(product_id).or_default().replace(&UnbilledAccrual::default(), &unbilled);
+                moved.entry(product_id).or_default().replace_accrual(&UnbilledAccrual::default(), &unbilled);
             }
             if leaves == record.has_moved_away() {
                 continue;
@@ -57,7 +57,7 @@ impl Book {
                 loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
             let zero = UnbilledAccrual::default();
             let (before, after) = if leaves { (&unbilled, &zero) } else { (&zero, &unbilled) };
-            product_entry.accruals.replace(before, after);
+            product_entry.accruals.replace_accrual(before, after);
             let borrowers = loans.register.update_indexes(slot, &record, accounts);
             product_entry.exposure +=
                 loans.register.record(slot).principal_towards_limits() - record.principal_towards_limits();
@@ -65,7 +65,7 @@ impl Book {
             product_entry.borrowers = count.expect("a removed borrower must have been counted");
         }
         for (id, product_entry) in &mut loans.products {
-            let moved_share = moved.get(id).map_or(Money::ZERO, |accruals| accruals.as_of(today));
+            let moved_share = moved.get(id).map_or(Money::ZERO, |accruals| accruals.accrued_as_of(today));
             let accruals = &mut product_entry.accruals;
             let total = accruals.posted + accruals.posted_for_moved_loans;
             accruals.posted = match side {
@@ -88,8 +88,8 @@ impl Book {
         let indices = 0..u32::try_from(self.deposits.records.len()).unwrap_or(u32::MAX);
         for index in indices {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
-            if moving.holds(owner) && self.deposits.earns_on(index, today) {
-                let group = self.deposits.group_of(index);
+            if moving.holds(owner) && self.deposits.earns_interest_on(index, today) {
+                let group = self.deposits.accrual_group_of(index);
                 let (terms, from) =
                     (self.deposits.terms_since_opening(index), self.deposits.accrues_from(index));
                 let earned =

@@ -73,7 +73,7 @@ impl SlotIndex {
     }
 
     #[inline]
-    fn mask(&self) -> usize {
+    fn position_mask(&self) -> usize {
         self.entries.len().wrapping_sub(1)
     }
 
@@ -98,7 +98,7 @@ impl SlotIndex {
     /// Returns the slot whose hash is `hash` and that satisfies the predicate.
     #[inline]
     pub fn find(&self, hash: u32, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
-        let mask = self.mask();
+        let mask = self.position_mask();
         let mut position = self.home_position(hash);
         loop {
             let entry = self.entries[position];
@@ -106,7 +106,7 @@ impl SlotIndex {
                 return None;
             }
             if entry >> 32 == u64::from(hash) {
-                let slot = slot_of(entry);
+                let slot = entry_slot(entry);
                 if is_match(slot) {
                     return Some(slot);
                 }
@@ -121,14 +121,14 @@ impl SlotIndex {
         if self.len.saturating_mul(4) >= self.entries.len().saturating_mul(3) {
             self.double_capacity();
         }
-        self.insert_entry(entry_of(hash, slot));
+        self.insert_entry(pack_entry(hash, slot));
         self.len = self.len.saturating_add(1);
     }
 
     #[inline]
     fn insert_entry(&mut self, entry: u64) {
-        let mask = self.mask();
-        let mut position = self.home_position(hash_in(entry));
+        let mask = self.position_mask();
+        let mut position = self.home_position(entry_hash(entry));
         while self.entries[position] != 0 {
             position = position.wrapping_add(1) & mask;
         }
@@ -149,12 +149,12 @@ impl SlotIndex {
     }
 
     /// Removes the slots that satisfy the predicate, returns them with their hashes, and shrinks the table.
-    pub(crate) fn extract(&mut self, is_extracted: &dyn Fn(u32) -> bool) -> Vec<(u32, u32)> {
+    pub(crate) fn extract_matching(&mut self, is_extracted: &dyn Fn(u32) -> bool) -> Vec<(u32, u32)> {
         let entries = || self.entries.iter().filter(|entry| **entry != 0);
-        let count = entries().filter(|entry| is_extracted(slot_of(**entry))).count();
+        let count = entries().filter(|entry| is_extracted(entry_slot(**entry))).count();
         let mut extracted = Vec::with_capacity(count);
         let mut rest = Self::with_capacity(self.len.saturating_sub(count));
-        for (hash, slot) in entries().map(|entry| (hash_in(*entry), slot_of(*entry))) {
+        for (hash, slot) in entries().map(|entry| (entry_hash(*entry), entry_slot(*entry))) {
             if is_extracted(slot) { extracted.push((hash, slot)) } else { rest.insert(hash, slot) }
         }
         *self = rest;
@@ -167,7 +167,7 @@ impl SlotIndex {
     }
 
     /// Removes a slot if it is present.
-    pub(crate) fn discard(&mut self, hash: u32, slot: u32) {
+    pub(crate) fn remove_if_present(&mut self, hash: u32, slot: u32) {
         if self.find(hash, |other| other == slot).is_some() {
             self.remove(hash, slot);
         }
@@ -175,8 +175,8 @@ impl SlotIndex {
 
     /// Removes a slot, which must be present.
     pub fn remove(&mut self, hash: u32, slot: u32) {
-        let mask = self.mask();
-        let target = entry_of(hash, slot);
+        let mask = self.position_mask();
+        let target = pack_entry(hash, slot);
         let mut hole = self.home_position(hash);
         while self.entries[hole] != target {
             assert!(self.entries[hole] != 0, "the id to remove must be in the index");
@@ -184,7 +184,7 @@ impl SlotIndex {
         }
         let mut next = hole.wrapping_add(1) & mask;
         while self.entries[next] != 0 {
-            let home = self.home_position(hash_in(self.entries[next]));
+            let home = self.home_position(entry_hash(self.entries[next]));
             let distance_from_home = next.wrapping_sub(home) & mask;
             let distance_from_hole = next.wrapping_sub(hole) & mask;
             if distance_from_home >= distance_from_hole {
@@ -199,18 +199,18 @@ impl SlotIndex {
 }
 
 #[inline]
-fn entry_of(hash: u32, slot: u32) -> u64 {
+fn pack_entry(hash: u32, slot: u32) -> u64 {
     (u64::from(hash) << 32)
         | u64::from(slot.checked_add(1).expect("the largest slot number is reserved for none"))
 }
 
 #[inline]
-fn slot_of(entry: u64) -> u32 {
+fn entry_slot(entry: u64) -> u32 {
     u32::try_from(entry & !HASH_MASK).unwrap_or(0).wrapping_sub(1)
 }
 
 #[inline]
-fn hash_in(entry: u64) -> u32 {
+fn entry_hash(entry: u64) -> u32 {
     u32::try_from(entry >> 32).unwrap_or(0)
 }
 

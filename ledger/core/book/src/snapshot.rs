@@ -97,7 +97,7 @@ fn len_to_u64(len: usize) -> u64 {
     u64::try_from(len).unwrap_or(u64::MAX)
 }
 
-fn pages_of<T: Record>(table: Table, records: &[T]) -> impl Iterator<Item = TablePage> + '_ {
+fn split_into_pages<T: Record>(table: Table, records: &[T]) -> impl Iterator<Item = TablePage> + '_ {
     records.chunks(per_page::<T>()).zip(0u32..).map(move |(page_records, page)| TablePage {
         table,
         page,
@@ -129,7 +129,7 @@ impl Book {
         self.receivables.freeze();
         let chunk = self.tail.open_chunk();
         let loans = self.loans.to_bytes();
-        let loan_counts = self.loans.register.counts();
+        let loan_counts = self.loans.register.record_counts();
         let header = Header {
             clock: self.clock,
             last_transfer_stamp: self.tail.last_transfer_timestamp(),
@@ -147,9 +147,9 @@ impl Book {
             chunk: chunk.number,
             version: SNAPSHOT_VERSION,
         };
-        let mut pages: Vec<TablePage> = pages_of(Table::Records, &chunk.records).collect();
-        pages.extend(pages_of(Table::Touches, &chunk.touches));
-        pages.extend(pages_of(Table::PartPosts, &chunk.part_posts));
+        let mut pages: Vec<TablePage> = split_into_pages(Table::Records, &chunk.records).collect();
+        pages.extend(split_into_pages(Table::Touches, &chunk.touches));
+        pages.extend(split_into_pages(Table::PartPosts, &chunk.part_posts));
         pages.extend(byte_pages(Table::Loans, &loans));
         pages.extend(byte_pages(Table::Batches, &self.batches.to_bytes()));
         pages.extend(byte_pages(Table::Deposits, &self.deposits.to_bytes()));
@@ -237,7 +237,7 @@ impl Restore {
     pub fn of(header: &Header) -> Result<Self, String> {
         let age = match header.version.cmp(&SNAPSHOT_VERSION) {
             Ordering::Less => "older",
-            Ordering::Equal => return Ok(Self::begin(header)),
+            Ordering::Equal => return Ok(Self::from_header(header)),
             Ordering::Greater => "newer",
         };
         Err(format!(
@@ -247,7 +247,7 @@ impl Restore {
         ))
     }
 
-    fn begin(header: &Header) -> Self {
+    fn from_header(header: &Header) -> Self {
         let loan_counts = LoanTableRecordCounts {
             loans: header.loans,
             events: header.loan_events,
@@ -257,7 +257,7 @@ impl Restore {
         Self {
             header: *header,
             account_ids: RestoredIndex::for_id_count(header.accounts),
-            loan_tables: LoanTables::of(loan_counts),
+            loan_tables: LoanTables::for_record_counts(loan_counts),
             ..Self::default()
         }
     }

@@ -35,7 +35,7 @@ impl ChunkIndex {
         self.ids.find(hash_of(id.get()), |position| record_at(position).id == id).map(record_at)
     }
 
-    fn resolution<'a>(&self, chunk: &'a Chunk, pending_id: TransferId) -> Option<&'a Transfer> {
+    fn resolving_transfer<'a>(&self, chunk: &'a Chunk, pending_id: TransferId) -> Option<&'a Transfer> {
         let position = self.resolutions.get(&pending_id)?;
         chunk.records.get(slot_to_index(AccountSlot::new(*position)))
     }
@@ -141,10 +141,10 @@ impl Tail {
 
     /// Returns the post, void or expiry that ended a pending transfer.
     pub fn resolution(&self, pending_id: TransferId) -> Option<&Transfer> {
-        if let Some(record) = self.index.resolution(&self.open, pending_id) {
+        if let Some(record) = self.index.resolving_transfer(&self.open, pending_id) {
             return Some(record);
         }
-        self.full.iter().rev().find_map(|(chunk, index)| index.resolution(chunk, pending_id))
+        self.full.iter().rev().find_map(|(chunk, index)| index.resolving_transfer(chunk, pending_id))
     }
 
     /// Returns whether a transfer in the tail has exactly this timestamp.
@@ -175,7 +175,7 @@ impl Tail {
         next.number = number;
         let chunk = core::mem::replace(&mut self.open, next);
         let index = core::mem::replace(&mut self.index, index);
-        self.highest_in_full.include(index.highest);
+        self.highest_in_full.merge(index.highest);
         self.full.push_back((Arc::new(chunk), index));
     }
 
@@ -209,7 +209,7 @@ impl Tail {
 
     /// Evicts a full chunk that storage has sealed and indexed. Does nothing if the chunk is unknown or not
     /// the oldest.
-    pub(crate) fn evict(&mut self, number: u32) {
+    pub(crate) fn evict_chunk(&mut self, number: u32) {
         let is_next = self.full.front().is_some_and(|(chunk, _)| chunk.number == number);
         let Some((chunk, mut index)) = self.full.pop_front_if(|_| is_next) else { return };
         if let Ok(mut chunk) = Arc::try_unwrap(chunk) {

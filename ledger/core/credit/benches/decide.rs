@@ -4,9 +4,10 @@
 //! The rows are random, so that the CPU's branch predictor cannot learn the paths.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fen_credit::sample::{SampleRng, model};
+use fen_credit::sample::{SampleRng, generate_model_text};
 use fen_credit::{
-    Decider, FeatureInput, FeatureReader, Features, InvalidFeature, Model, Policy, Request, Scorer, Scratch,
+    Decider, DecisionRequest, FeatureInput, FeatureReader, FeatureValues, InvalidFeature, Model, Policy,
+    Scorer, ScorerScratch,
 };
 use std::hint::black_box;
 
@@ -26,12 +27,15 @@ limit = "20000000"
 decision = "refuse"
 "#;
 
-fn rows(decider: &Decider, rng: &mut SampleRng) -> Result<Vec<Features>, Vec<InvalidFeature>> {
+fn rows(decider: &Decider, rng: &mut SampleRng) -> Result<Vec<FeatureValues>, Vec<InvalidFeature>> {
     let mut reader = FeatureReader::new(decider.schema());
     let row = |_| {
         for feature in decider.schema().features() {
-            let value = rng.value();
-            reader.put(&feature.name, value.as_deref().map_or(FeatureInput::Missing, FeatureInput::Number));
+            let value = rng.random_feature_value();
+            reader.add_feature(
+                &feature.name,
+                value.as_deref().map_or(FeatureInput::Missing, FeatureInput::Number),
+            );
         }
         reader.finish()
     };
@@ -40,13 +44,13 @@ fn rows(decider: &Decider, rng: &mut SampleRng) -> Result<Vec<Features>, Vec<Inv
 
 fn decide(criterion: &mut Criterion) {
     let mut rng = SampleRng::new(7);
-    let text = model(&mut rng, FEATURES, TREES);
+    let text = generate_model_text(&mut rng, FEATURES, TREES);
     let model = Model::read(text.as_bytes()).expect("the model must be valid");
     let policy = Policy::read(POLICY).expect("the policy must be valid");
     let decider = Decider::new(policy, |_| Ok(model.clone())).expect("the policy must match the model");
     let scorer = Scorer::new(model, decider.schema()).expect("the schema was built from this model");
     let rows = rows(&decider, &mut rng).expect("all features are supplied");
-    let mut scratch = Scratch::default();
+    let mut scratch = ScorerScratch::default();
 
     let mut group = criterion.benchmark_group("decide");
     group.throughput(Throughput::Elements(1));
@@ -60,7 +64,7 @@ fn decide(criterion: &mut Criterion) {
     group.bench_function("whole decision", |bencher| {
         bencher.iter(|| {
             let features = next.next().expect("a cycled iterator never ends");
-            let request = Request { subject: Some("77"), ..Request::new(features) };
+            let request = DecisionRequest { subject: Some("77"), ..DecisionRequest::new(features) };
             black_box(decider.decide(&request, &mut scratch));
         });
     });

@@ -6,9 +6,9 @@
 
 use crate::error::FileError;
 use crate::hash::{DecisionHash, FeaturesHash, FileHash};
-use crate::model::{Model, ModelScale, Scorer, Scratch};
-use crate::policy::{Band, Policy, PolicyOutcome};
-use crate::schema::{FeatureKind, Features, Schema};
+use crate::model::{Model, ModelScale, Scorer, ScorerScratch};
+use crate::policy::{Policy, PolicyOutcome, ScoreBand};
+use crate::schema::{FeatureKind, FeatureSchema, FeatureValues};
 use crate::shared::ConsentedRecord;
 use crate::value::Points;
 use core::fmt;
@@ -16,7 +16,7 @@ use fen_terms::{Money, Percent};
 
 /// The reason for a decision's outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Cause {
+pub enum OutcomeCause {
     /// The score band determined the outcome.
     Score,
     /// The stop switch is on.
@@ -31,7 +31,7 @@ pub enum Cause {
     Sandbox,
 }
 
-impl Cause {
+impl OutcomeCause {
     /// Returns the name used in responses.
     pub const fn name(self) -> &'static str {
         match self {
@@ -45,7 +45,7 @@ impl Cause {
     }
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for OutcomeCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name())
     }
@@ -53,14 +53,14 @@ impl fmt::Display for Cause {
 
 /// A request for a decision.
 #[derive(Clone, Copy, Debug)]
-pub struct Request<'r> {
+pub struct DecisionRequest<'r> {
     /// The applicant. The same subject is always assigned the same model. Defaults to the hash of the
     /// features.
     pub subject: Option<&'r str>,
     /// The requested amount, in minor units.
     pub amount: Option<Money>,
     /// The applicant's features.
-    pub features: &'r Features,
+    pub features: &'r FeatureValues,
     /// Whether all applications must be referred for manual review.
     pub is_stopped: bool,
     /// Whether the ledger reports that the policy's [`Sandbox`](crate::SandboxLimits) has no capacity for
@@ -70,16 +70,16 @@ pub struct Request<'r> {
     pub shared: &'r [ConsentedRecord],
 }
 
-impl<'r> Request<'r> {
+impl<'r> DecisionRequest<'r> {
     /// Creates a request with only these features and no restrictions.
-    pub const fn new(features: &'r Features) -> Self {
+    pub const fn new(features: &'r FeatureValues) -> Self {
         Self { subject: None, amount: None, features, is_stopped: false, is_sandbox_full: false, shared: &[] }
     }
 }
 
 /// A feature that influenced the score.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Reason<'d> {
+pub struct FeatureReason<'d> {
     /// The feature's name.
     pub feature: &'d str,
     /// The feature's value as supplied.
@@ -108,7 +108,7 @@ pub struct Decision<'d> {
     /// The outcome.
     pub outcome: PolicyOutcome,
     /// The reason for the outcome.
-    pub cause: Cause,
+    pub cause: OutcomeCause,
     /// The score of the deciding model.
     pub score: Points,
     /// The scale of that model's scores.
@@ -122,7 +122,7 @@ pub struct Decision<'d> {
     /// The number of the product's repayment periods.
     pub periods: Option<u32>,
     /// The features that moved the score most in the direction of its band's outcome.
-    pub reasons: Vec<Reason<'d>>,
+    pub reasons: Vec<FeatureReason<'d>>,
     /// The features whose value the model did not encounter in training.
     pub unseen: Vec<&'d str>,
     /// The hash of the deciding model.
@@ -170,7 +170,7 @@ impl Decision<'_> {
 #[derive(Clone, Debug)]
 pub struct Decider {
     policy: Policy,
-    schema: Schema,
+    schema: FeatureSchema,
     champion: Scorer,
     challenger: Option<Scorer>,
 }
@@ -184,17 +184,18 @@ impl Decider {
         let champion = model(&policy.model)?;
         let challenger = policy.challenger.as_ref().map(|other| model(&other.model)).transpose()?;
         let features = std::iter::once(&champion).chain(&challenger).map(Model::features);
-        let schema = Schema::of(features).map_err(|error| FileError::field("model", error.to_string()))?;
+        let schema = FeatureSchema::merge_features(features)
+            .map_err(|error| FileError::in_field("model", error.to_string()))?;
         if let Some(name) = policy.reason_texts.keys().find(|name| schema.index_of(name).is_none()) {
-            return Err(FileError::field(format!("words.{name}"), "no model uses this feature"));
+            return Err(FileError::in_field(format!("words.{name}"), "no model uses this feature"));
         }
         let shared = policy.sources.iter().flat_map(|source| &source.features);
         if let Some(name) = shared.into_iter().find(|name| schema.index_of(name).is_none()) {
-            return Err(FileError::field("sources.features", format!("no model uses '{name}'")));
+            return Err(FileError::in_field("sources.features", format!("no model uses '{name}'")));
         }
         let bind = |model| {
             Scorer::new(model, &schema)
-                .ok_or_else(|| FileError::field("model", "uses features that are not in the schema"))
+                .ok_or_else(|| FileError::in_field("model", "uses features that are not in the schema"))
         };
         let (champion, challenger) = (bind(champion)?, challenger.map(bind).transpose()?);
         Ok(Decider { policy, schema, champion, challenger })
@@ -206,12 +207,12 @@ impl Decider {
     }
 
     /// Returns the schema of the features that an application must supply.
-    pub fn schema(&self) -> &Schema {
+    pub fn schema(&self) -> &FeatureSchema {
         &self.schema
     }
 
     /// Decides a request.
-    pub fn decide(&self, request: &Request, scratch: &mut Scratch) -> Decision<'_> {
+    pub fn decide(&self, request: &DecisionRequest, scratch: &mut ScorerScratch) -> Decision<'_> {
         let hash = request.features.hash(&self.schema);
         let subject =
             request.subject.map_or_else(|| hash.get().to_vec(), |subject| subject.as_bytes().to_vec());
@@ -226,30 +227,40 @@ impl Decider {
         };
         let shadow = shadowing.map(|(scorer, bands)| {
             let score = scorer.score(request.features, scratch);
-            ShadowResult { model: scorer.model().hash(), score, outcome: band(bands, score).outcome }
+            ShadowResult {
+                model: scorer.model().hash(),
+                score,
+                outcome: band_for_score(bands, score).outcome,
+            }
         });
         let (scorer, bands) = deciding;
         let score = scorer.score(request.features, scratch);
-        let band = band(bands, score);
-        let unseen = scorer.unseen(scratch);
+        let band = band_for_score(bands, score);
+        let unseen = scorer.out_of_range_features(scratch);
         let (outcome, cause) = self.evaluate_policy(request, band, !unseen.is_empty());
         let limit = band.limit.map(|limit| match outcome {
             PolicyOutcome::Approve => limit.min(self.policy.automatic_up_to),
             PolicyOutcome::Refer | PolicyOutcome::Refuse => limit,
         });
-        let strongest = scorer.strongest(scratch, direction(bands, band.outcome), self.policy.reasons);
+        let strongest = scorer.strongest_contributions(
+            scratch,
+            supporting_direction(bands, band.outcome),
+            self.policy.reasons,
+        );
         Decision {
             outcome,
             cause,
             score,
-            scale: scorer.model().scale(),
+            scale: scorer.model().score_kind(),
             band: &band.name,
             limit: limit.filter(|_| outcome != PolicyOutcome::Refuse),
             annual_rate: band.annual_rate.filter(|_| outcome != PolicyOutcome::Refuse),
             periods: band.periods.filter(|_| outcome != PolicyOutcome::Refuse),
             reasons: strongest
                 .iter()
-                .map(|contribution| self.reason(request.features, contribution.feature, contribution.points))
+                .map(|contribution| {
+                    self.build_reason(request.features, contribution.feature, contribution.points)
+                })
                 .collect(),
             unseen: unseen
                 .iter()
@@ -263,32 +274,37 @@ impl Decider {
         }
     }
 
-    fn evaluate_policy(&self, request: &Request, band: &Band, has_unseen: bool) -> (PolicyOutcome, Cause) {
+    fn evaluate_policy(
+        &self,
+        request: &DecisionRequest,
+        band: &ScoreBand,
+        has_unseen: bool,
+    ) -> (PolicyOutcome, OutcomeCause) {
         if request.is_stopped || self.policy.is_stopped {
-            return (PolicyOutcome::Refer, Cause::Stopped);
+            return (PolicyOutcome::Refer, OutcomeCause::Stopped);
         }
         if band.outcome != PolicyOutcome::Approve {
-            return (band.outcome, Cause::Score);
+            return (band.outcome, OutcomeCause::Score);
         }
         if has_unseen && self.policy.refers_unseen {
-            return (PolicyOutcome::Refer, Cause::Unseen);
+            return (PolicyOutcome::Refer, OutcomeCause::Unseen);
         }
         match request.amount {
             Some(amount) if band.limit.is_some_and(|limit| amount > limit) => {
-                (PolicyOutcome::Refer, Cause::AboveLimit)
+                (PolicyOutcome::Refer, OutcomeCause::AboveLimit)
             }
             Some(amount) if amount > self.policy.automatic_up_to => {
-                (PolicyOutcome::Refer, Cause::AboveAutomatic)
+                (PolicyOutcome::Refer, OutcomeCause::AboveAutomatic)
             }
-            Some(_) | None if request.is_sandbox_full => (PolicyOutcome::Refer, Cause::Sandbox),
-            Some(_) | None => (PolicyOutcome::Approve, Cause::Score),
+            Some(_) | None if request.is_sandbox_full => (PolicyOutcome::Refer, OutcomeCause::Sandbox),
+            Some(_) | None => (PolicyOutcome::Approve, OutcomeCause::Score),
         }
     }
 
-    fn reason(&self, features: &Features, index: usize, points: Points) -> Reason<'_> {
+    fn build_reason(&self, features: &FeatureValues, index: usize, points: Points) -> FeatureReason<'_> {
         let feature = &self.schema.features()[index];
         let description = self.policy.reason_texts.get(&feature.name).map(String::as_str);
-        Reason {
+        FeatureReason {
             feature: &feature.name,
             value: self.schema.format_value(features, index),
             points,
@@ -298,14 +314,14 @@ impl Decider {
 }
 
 /// Returns the band of a score. One always exists, because the last band is unbounded.
-fn band(bands: &[Band], score: Points) -> &Band {
+fn band_for_score(bands: &[ScoreBand], score: Points) -> &ScoreBand {
     &bands[bands.partition_point(|band| band.below.is_some_and(|below| below <= score))]
 }
 
 /// Returns the direction in which a feature must have moved the score to support the outcome: up, down, or
 /// either.
-fn direction(bands: &[Band], outcome: PolicyOutcome) -> Option<bool> {
-    let severity = |band: Option<&Band>| band.map(|band| band.outcome.severity());
+fn supporting_direction(bands: &[ScoreBand], outcome: PolicyOutcome) -> Option<bool> {
+    let severity = |band: Option<&ScoreBand>| band.map(|band| band.outcome.severity());
     let is_higher_worse = match severity(bands.last()).cmp(&severity(bands.first())) {
         core::cmp::Ordering::Equal => return None,
         core::cmp::Ordering::Greater => true,
@@ -324,14 +340,14 @@ fn is_in_share(share: Percent, challenger: FileHash, subject: &[u8]) -> bool {
     sample * u128::from(share.denominator()) * 100 < u128::from(share.numerator()) << 64
 }
 
-impl Schema {
+impl FeatureSchema {
     /// Formats a feature's value for display.
-    pub fn format_value(&self, features: &Features, index: usize) -> String {
+    pub fn format_value(&self, features: &FeatureValues, index: usize) -> String {
         let value = features.values()[index];
         match &self.features()[index].kind {
             FeatureKind::Number | FeatureKind::Code => value.to_string(),
             FeatureKind::OneOf(texts) => {
-                let text = value.code().and_then(|code| texts.get(usize::try_from(code).ok()?));
+                let text = value.category_code().and_then(|code| texts.get(usize::try_from(code).ok()?));
                 text.cloned().unwrap_or_else(|| value.to_string())
             }
         }

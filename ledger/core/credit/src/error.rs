@@ -15,22 +15,22 @@ pub struct FileError {
 
 impl FileError {
     /// Creates an error about the entire file.
-    pub(crate) fn file(message: impl Into<String>) -> Self {
+    pub(crate) fn whole_file(message: impl Into<String>) -> Self {
         Self { line: None, field: String::new(), message: message.into() }
     }
 
     /// Creates an error about a field.
-    pub(crate) fn field(field: impl Into<String>, message: impl Into<String>) -> Self {
+    pub(crate) fn in_field(field: impl Into<String>, message: impl Into<String>) -> Self {
         Self { line: None, field: field.into(), message: message.into() }
     }
 
     /// Creates an error about a field on a given line.
-    pub(crate) fn at(line: usize, field: impl Into<String>, message: impl Into<String>) -> Self {
+    pub(crate) fn at_line(line: usize, field: impl Into<String>, message: impl Into<String>) -> Self {
         Self { line: Some(line), field: field.into(), message: message.into() }
     }
 
     /// Converts a TOML parse error.
-    pub(crate) fn toml(text: &str, error: &toml::de::Error) -> Self {
+    pub(crate) fn from_toml_error(text: &str, error: &toml::de::Error) -> Self {
         let line =
             error.span().and_then(|span| text.get(..span.start)).map(|before| before.split('\n').count());
         Self { line, field: String::new(), message: error.message().trim_end().to_owned() }

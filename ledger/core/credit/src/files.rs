@@ -17,7 +17,7 @@ pub fn open_model(path: &Path) -> Result<Model, FileError> {
             "the file was modified: it is named after its hash, but its hash is now {}",
             model.hash()
         );
-        return Err(FileError::file(message));
+        return Err(FileError::whole_file(message));
     }
     Ok(model)
 }
@@ -47,8 +47,9 @@ pub fn store_model(path: &Path, directory: &Path) -> Result<PathBuf, FileError> 
     let written = std::fs::create_dir_all(directory)
         .and_then(|()| std::fs::write(&temp_path, &bytes))
         .and_then(|()| std::fs::rename(&temp_path, &stored_path));
-    written
-        .map_err(|error| FileError::file(format!("{} cannot be written: {error}", stored_path.display())))?;
+    written.map_err(|error| {
+        FileError::whole_file(format!("{} cannot be written: {error}", stored_path.display()))
+    })?;
     Ok(stored_path)
 }
 
@@ -58,7 +59,7 @@ fn find_by_hash(directory: &Path, hash: FileHash) -> Result<PathBuf, FileError> 
     let mut files = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let found = files.find(|path| path.file_stem().is_some_and(|stem| stem.eq_ignore_ascii_case(&name)));
     found.ok_or_else(|| {
-        FileError::field(
+        FileError::in_field(
             "model",
             format!(
                 "no file in {} is named {name}; create it with `fen model check FILE --keep FOLDER`",
@@ -69,10 +70,10 @@ fn find_by_hash(directory: &Path, hash: FileHash) -> Result<PathBuf, FileError> 
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, FileError> {
-    let read_error = |error: std::io::Error| FileError::file(format!("cannot be read: {error}"));
+    let read_error = |error: std::io::Error| FileError::whole_file(format!("cannot be read: {error}"));
     let size = std::fs::metadata(path).map_err(read_error)?.len();
     if usize::try_from(size).is_ok_and(|size| size <= FILE_BYTES_MAX) {
         return std::fs::read(path).map_err(read_error);
     }
-    Err(FileError::file(format!("has {size} bytes; the limit is {FILE_BYTES_MAX}")))
+    Err(FileError::whole_file(format!("has {size} bytes; the limit is {FILE_BYTES_MAX}")))
 }

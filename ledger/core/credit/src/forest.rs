@@ -12,7 +12,7 @@ use crate::value::Points;
 
 /// The transformation applied to the sum of the trees.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Output {
+pub(crate) enum OutputTransform {
     /// The sum itself.
     Sum,
     /// A probability, from the logistic function with this steepness.
@@ -21,7 +21,7 @@ pub(crate) enum Output {
 
 /// A reference to a node's child.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Child {
+pub(crate) enum NodeChild {
     /// Another node, by its index.
     Node(u32),
     /// A leaf.
@@ -49,9 +49,9 @@ struct TreeNode {
 
 const MISSING_LEFT: u8 = 1;
 const ZERO_LEFT: u8 = 2;
-const IN_SET: u8 = 4;
+const IN_SET_FLAG: u8 = 4;
 /// The value of `next` when the child is a leaf.
-const END: u32 = 1 << 31;
+const LEAF_MARKER: u32 = 1 << 31;
 
 /// An ensemble of trees whose outputs add up to a score.
 #[derive(Clone, Default, Debug)]
@@ -72,7 +72,7 @@ impl Forest {
     }
 
     /// Returns the index of the next node.
-    pub(crate) fn size(&self) -> usize {
+    pub(crate) fn node_count(&self) -> usize {
         self.nodes.len()
     }
 
@@ -90,17 +90,24 @@ impl Forest {
 
     /// Adds a node with the feature that it tests, and the child and score change for a passing and a failing
     /// test.
-    pub(crate) fn push(&mut self, feature: u16, condition: SplitCondition, children: [(Child, Points); 2]) {
+    pub(crate) fn push(
+        &mut self,
+        feature: u16,
+        condition: SplitCondition,
+        children: [(NodeChild, Points); 2],
+    ) {
         let (threshold, rule) = match condition {
             SplitCondition::AtMost { threshold, missing_left, zero_left } => {
                 let missing = if missing_left { MISSING_LEFT } else { 0 };
                 (threshold, missing | if zero_left { ZERO_LEFT } else { 0 })
             }
-            SplitCondition::InSet { first, words } => ((i64::from(first) << 32) | i64::from(words), IN_SET),
+            SplitCondition::InSet { first, words } => {
+                ((i64::from(first) << 32) | i64::from(words), IN_SET_FLAG)
+            }
         };
         let next = children.map(|(child, _)| match child {
-            Child::Node(node_index) => node_index,
-            Child::Leaf => END,
+            NodeChild::Node(node_index) => node_index,
+            NodeChild::Leaf => LEAF_MARKER,
         });
         self.nodes.push(TreeNode {
             threshold,
@@ -112,12 +119,12 @@ impl Forest {
     }
 
     /// Sums the trees for a row of keys, and adds each feature's contribution to `contributions`.
-    pub(crate) fn sum(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
+    pub(crate) fn sum_trees(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
         let mut sum = self.base;
         for root in &self.roots {
             let mut position = *root;
-            while position & END == 0 {
-                let node = &self.nodes[index(position)];
+            while position & LEAF_MARKER == 0 {
+                let node = &self.nodes[to_usize(position)];
                 let feature = usize::from(node.feature);
                 let side = usize::from(!self.goes_left(node, row[feature]));
                 let delta = node.deltas[side];
@@ -131,7 +138,7 @@ impl Forest {
 
     #[inline]
     fn goes_left(&self, node: &TreeNode, key: i64) -> bool {
-        if node.rule & IN_SET != 0 {
+        if node.rule & IN_SET_FLAG != 0 {
             return self.is_in_set(node.threshold, key);
         }
         let special = if key == i64::MIN { MISSING_LEFT } else { ZERO_LEFT };
@@ -150,19 +157,19 @@ impl Forest {
 }
 
 /// Converts a sum to a score.
-pub(crate) fn output(sum: Points, output: Output) -> Points {
+pub(crate) fn sum_to_score(sum: Points, output: OutputTransform) -> Points {
     match output {
-        Output::Sum => sum,
-        Output::Probability(steepness) => logistic(sum, steepness),
+        OutputTransform::Sum => sum,
+        OutputTransform::Probability(steepness) => logistic(sum, steepness),
     }
 }
 
 /// Converts an index to `u32`. The file reader ensures that indices are below [`NODES_MAX`].
 fn to_u32(size: usize) -> u32 {
-    u32::try_from(size).unwrap_or(END)
+    u32::try_from(size).unwrap_or(LEAF_MARKER)
 }
 
 #[allow(clippy::as_conversions, reason = "a u32 fits in a usize on every platform that Fen supports")]
-const fn index(node_index: u32) -> usize {
+const fn to_usize(node_index: u32) -> usize {
     node_index as usize
 }

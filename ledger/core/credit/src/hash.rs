@@ -62,7 +62,7 @@ hash! {
 
 impl FileHash {
     /// Hashes a file's bytes.
-    pub fn of(bytes: &[u8]) -> Self {
+    pub fn of_bytes(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }
 }
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn hashes_round_trip_through_text() {
-        let hash = FileHash::of(b"abc");
+        let hash = FileHash::of_bytes(b"abc");
         let text = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!((hash.to_string().as_str(), FileHash::parse(text)), (text, Some(hash)));
         for invalid in ["", "ba78", &text.replace('b', "g"), &format!("{text}00"), &"é".repeat(32)] {

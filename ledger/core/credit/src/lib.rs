@@ -55,16 +55,16 @@ pub mod scorecard;
 pub mod shared;
 mod value;
 
-pub use decide::{Cause, Decider, Decision, Reason, Request, ShadowResult};
+pub use decide::{Decider, Decision, DecisionRequest, FeatureReason, OutcomeCause, ShadowResult};
 pub use error::FileError;
 pub use files::{open_model, open_policy, store_model};
 pub use hash::{DecisionHash, FeaturesHash, FileHash, RecordHash};
 pub use lightgbm::TREES_MAX;
-pub use model::{Contribution, FILE_BYTES_MAX, Model, ModelScale, Scorer, Scratch};
-pub use policy::{BANDS_MAX, Band, Challenger, Policy, PolicyOutcome, SandboxLimits};
+pub use model::{Contribution, FILE_BYTES_MAX, Model, ModelScale, Scorer, ScorerScratch};
+pub use policy::{BANDS_MAX, Challenger, Policy, PolicyOutcome, SandboxLimits, ScoreBand};
 pub use schema::{
-    FEATURES_MAX, Feature, FeatureErrorKind, FeatureInput, FeatureKind, FeatureReader, Features,
-    InvalidFeature, Schema, SchemaError,
+    FEATURES_MAX, Feature, FeatureErrorKind, FeatureInput, FeatureKind, FeatureReader, FeatureSchema,
+    FeatureValues, InvalidFeature, SchemaError,
 };
 pub use shared::{ConsentedRecord, FactSource};
 pub use value::{FeatureValue, NotANumber, Points};

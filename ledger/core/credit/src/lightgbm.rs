@@ -13,7 +13,7 @@ mod lines;
 mod tree;
 
 use crate::error::FileError;
-use crate::forest::{Forest, Output};
+use crate::forest::{Forest, OutputTransform};
 use crate::schema::{FEATURES_MAX, Feature, FeatureKind};
 use header::LightGbmHeader;
 use lines::NumberedLines;
@@ -26,7 +26,7 @@ pub const TREES_MAX: usize = 1_000;
 pub(crate) struct LightGbmFile {
     pub(crate) features: Vec<Feature>,
     pub(crate) forest: Forest,
-    pub(crate) output: Output,
+    pub(crate) output: OutputTransform,
     pub(crate) trees: usize,
     /// Whether the score is the mean of the trees rather than their sum.
     pub(crate) is_mean: bool,
@@ -42,13 +42,13 @@ pub(crate) fn is_lightgbm(text: &str) -> bool {
 pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     let mut lines = NumberedLines::new(text);
     let header = LightGbmHeader::read(&mut lines)?;
-    let mut features = header.features()?;
+    let mut features = header.parse_features()?;
     let mut forest = Forest::default();
     let mut categorical_use = vec![None; features.len()];
     let mut trees = 0;
     while lines.peek().is_some_and(|line| line.text.starts_with("Tree=")) {
         if trees == TREES_MAX {
-            return Err(FileError::file(format!("the model exceeds the limit of {TREES_MAX} trees")));
+            return Err(FileError::whole_file(format!("the model exceeds the limit of {TREES_MAX} trees")));
         }
         tree::read(&mut lines, &mut forest, &mut categorical_use)?;
         trees += 1;
@@ -60,7 +60,7 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
             (Some(true), FeatureKind::Number) => feature.kind = FeatureKind::Code,
             (Some(false), FeatureKind::Code) => {
                 let message = "is a category in feature_infos, but a tree compares it as a number";
-                return Err(FileError::field(&feature.name, message));
+                return Err(FileError::in_field(&feature.name, message));
             }
             (Some(_) | None, FeatureKind::Number | FeatureKind::Code | FeatureKind::OneOf(_)) => {}
         }
@@ -79,18 +79,20 @@ fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) 
         let declared = header.trees.unwrap_or_default();
         let message =
             format!("the file is truncated or modified: it declares {declared} trees but contains {trees}");
-        return Err(FileError::field("tree_sizes", message));
+        return Err(FileError::in_field("tree_sizes", message));
     }
     if trees == 0 {
-        return Err(FileError::file("the model has no trees"));
+        return Err(FileError::whole_file("the model has no trees"));
     }
     let is_end = |text: &str| text == "end of trees" || text.starts_with("feature importances");
     match lines.peek() {
         Some(line) if is_end(line.text) => Ok(()),
-        Some(line) => {
-            Err(FileError::at(line.number, "", format!("'{}' is not part of a tree", excerpt(line.text))))
-        }
-        None => Err(FileError::file("the file is truncated after its last tree")),
+        Some(line) => Err(FileError::at_line(
+            line.number,
+            "",
+            format!("'{}' is not part of a tree", excerpt(line.text)),
+        )),
+        None => Err(FileError::whole_file("the file is truncated after its last tree")),
     }
 }
 
@@ -104,18 +106,21 @@ fn read_trailer<'t>(
     lines: &mut NumberedLines<'t>,
     version: &str,
 ) -> Result<Option<(usize, &'t str)>, FileError> {
-    const KEY: &str = "pandas_categorical:";
-    let truncated =
-        || Err(FileError::file("the file is truncated after its trees, where categories may be listed"));
+    const PANDAS_CATEGORICAL_PREFIX: &str = "pandas_categorical:";
+    let truncated = || {
+        Err(FileError::whole_file("the file is truncated after its trees, where categories may be listed"))
+    };
     // Not every release that wrote v2 included the parameters.
     let (mut has_end, mut pandas_categories) = (version == "v2", None);
     while let Some(line) = lines.next() {
         match line.text {
             "parameters:" => has_end = false,
             "end of parameters" => has_end = true,
-            text => match text.strip_prefix(KEY) {
+            text => match text.strip_prefix(PANDAS_CATEGORICAL_PREFIX) {
                 Some(json) => pandas_categories = Some((line.number, json)),
-                None if !text.is_empty() && KEY.starts_with(text) => return truncated(),
+                None if !text.is_empty() && PANDAS_CATEGORICAL_PREFIX.starts_with(text) => {
+                    return truncated();
+                }
                 None => {}
             },
         }
@@ -126,7 +131,11 @@ fn read_trailer<'t>(
 /// Assigns the pandas category values to the categorical features.
 fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileError> {
     let lists: Option<Vec<Vec<&RawValue>>> = serde_json::from_str(json).map_err(|_| {
-        FileError::at(line, "pandas_categorical", "the file is truncated, or this is not a list of lists")
+        FileError::at_line(
+            line,
+            "pandas_categorical",
+            "the file is truncated, or this is not a list of lists",
+        )
     })?;
     let lists = lists.unwrap_or_default();
     if lists.is_empty() {
@@ -141,7 +150,7 @@ fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<
             lists.len(),
             categorical.len()
         );
-        return Err(FileError::at(line, "pandas_categorical", message));
+        return Err(FileError::at_line(line, "pandas_categorical", message));
     }
     for (feature, list) in categorical.into_iter().zip(lists) {
         // Numbers and booleans keep their literal text.

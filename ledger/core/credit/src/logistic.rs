@@ -5,12 +5,12 @@
 use crate::value::Points;
 
 /// The number of fractional bits in the fixed-point values below.
-const SCALE: u32 = 62;
-const ONE: u128 = 1 << SCALE;
+const FRACTION_BITS: u32 = 62;
+const FIXED_POINT_ONE: u128 = 1 << FRACTION_BITS;
 /// ln 2 in that fixed-point scale.
 const LN_2: u128 = 3_196_577_161_300_663_915;
 /// The number of series terms. The last is below 2^-62.
-const TERMS: u128 = 20;
+const SERIES_TERM_COUNT: u128 = 20;
 
 /// Computes `1 / (1 + exp(-steepness * points))`.
 pub(crate) fn logistic(points: Points, steepness: Points) -> Points {
@@ -19,16 +19,19 @@ pub(crate) fn logistic(points: Points, steepness: Points) -> Points {
     let is_negative = (points.get() < 0) != (steepness.get() < 0);
     // The product is in units of 10^-20, which is 2^-20 * 5^-20.
     let is_saturated = product / one / one >= 40;
-    let exp_term = if is_saturated { 0 } else { exp_neg((product << (SCALE - 20)) / 5_u128.pow(20)) };
-    let numerator = if is_negative { exp_term } else { ONE };
-    let probability = (numerator * one + u128::midpoint(ONE, exp_term)) / (ONE + exp_term);
+    let exp_term = if is_saturated { 0 } else { exp_neg((product << (FRACTION_BITS - 20)) / 5_u128.pow(20)) };
+    let numerator = if is_negative { exp_term } else { FIXED_POINT_ONE };
+    let probability =
+        (numerator * one + u128::midpoint(FIXED_POINT_ONE, exp_term)) / (FIXED_POINT_ONE + exp_term);
     Points::new(i64::try_from(probability).unwrap_or(Points::ONE.get()))
 }
 
 /// Computes `exp(-x)` for an `x` of at most 40.
 fn exp_neg(x: u128) -> u128 {
     let (halvings, rest) = (x / LN_2, x % LN_2);
-    let series = (1..=TERMS).rev().fold(ONE, |sum, n| ONE - ((rest * sum) >> SCALE) / n);
+    let series = (1..=SERIES_TERM_COUNT)
+        .rev()
+        .fold(FIXED_POINT_ONE, |sum, n| FIXED_POINT_ONE - ((rest * sum) >> FRACTION_BITS) / n);
     series >> halvings
 }
 

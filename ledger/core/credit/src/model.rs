@@ -1,9 +1,9 @@
 //! Credit models, which map features to a score and per-feature contributions.
 
 use crate::error::FileError;
-use crate::forest::{Forest, Output, output};
+use crate::forest::{Forest, OutputTransform, sum_to_score};
 use crate::hash::FileHash;
-use crate::schema::{Feature, FeatureKind, Features, Schema};
+use crate::schema::{Feature, FeatureKind, FeatureSchema, FeatureValues};
 use crate::scorecard::Scorecard;
 use crate::value::{FeatureValue, Points};
 use crate::{lightgbm, scorecard};
@@ -37,7 +37,7 @@ impl ModelScale {
 /// The implementation of a model.
 #[derive(Clone, Debug)]
 enum ModelBody {
-    Trees { forest: Forest, output: Output, trees: usize, is_mean: bool, version: String },
+    Trees { forest: Forest, output: OutputTransform, trees: usize, is_mean: bool, version: String },
     Scorecard(Scorecard),
 }
 
@@ -55,10 +55,10 @@ impl Model {
     pub fn read(bytes: &[u8]) -> Result<Model, FileError> {
         if bytes.len() > FILE_BYTES_MAX {
             let message = format!("the file has {} bytes; the limit is {FILE_BYTES_MAX}", bytes.len());
-            return Err(FileError::file(message));
+            return Err(FileError::whole_file(message));
         }
-        let hash = FileHash::of(bytes);
-        let text = &*text(bytes)?;
+        let hash = FileHash::of_bytes(bytes);
+        let text = &*decode_text(bytes)?;
         if lightgbm::is_lightgbm(text) {
             let lightgbm::LightGbmFile { features, forest, output, trees, is_mean, version } =
                 lightgbm::read(text)?;
@@ -68,10 +68,10 @@ impl Model {
         if text.trim_start().starts_with('{') {
             let message = "this file is JSON; expected a LightGBM model saved as text by save_model, or a \
                  scorecard in TOML";
-            return Err(FileError::file(message));
+            return Err(FileError::whole_file(message));
         }
         if text.trim().is_empty() {
-            return Err(FileError::file("the file is empty"));
+            return Err(FileError::whole_file("the file is empty"));
         }
         let scorecard::ParsedScorecard { name, features, card } = scorecard::read(text)?;
         Ok(Model { hash, name, features, body: ModelBody::Scorecard(card) })
@@ -101,7 +101,7 @@ impl Model {
     }
 
     /// Returns the number of trees, which is zero for a scorecard.
-    pub fn trees(&self) -> usize {
+    pub fn tree_count(&self) -> usize {
         match &self.body {
             ModelBody::Trees { trees, .. } => *trees,
             ModelBody::Scorecard(_) => 0,
@@ -109,22 +109,22 @@ impl Model {
     }
 
     /// Returns the scale of the model's scores.
-    pub fn scale(&self) -> ModelScale {
+    pub fn score_kind(&self) -> ModelScale {
         match &self.body {
-            ModelBody::Trees { output: Output::Probability(_), .. } => ModelScale::Probability,
-            ModelBody::Trees { output: Output::Sum, .. } => ModelScale::Sum,
+            ModelBody::Trees { output: OutputTransform::Probability(_), .. } => ModelScale::Probability,
+            ModelBody::Trees { output: OutputTransform::Sum, .. } => ModelScale::Sum,
             ModelBody::Scorecard(_) => ModelScale::Points,
         }
     }
 
     /// Returns whether the scores are probabilities from 0 to 1.
     pub fn is_probability(&self) -> bool {
-        self.scale() == ModelScale::Probability
+        self.score_kind() == ModelScale::Probability
     }
 }
 
 /// Decodes a file as saved by any editor: with a byte-order mark, in UTF-16, or with any line endings.
-pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
+pub(crate) fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
     // Fast path: almost all files are plain UTF-8, and a model may be large.
     if let Ok(text) = std::str::from_utf8(bytes)
         && !text.contains(['\0', '\r'])
@@ -132,13 +132,13 @@ pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
         return Ok(Cow::Borrowed(text.strip_prefix('\u{feff}').unwrap_or(text)));
     }
     fen_tabular::read_document(bytes).map(Cow::Owned).map_err(|error| {
-        let (line, message) = match fen_tabular::NotUtf8Error::of(&error) {
+        let (line, message) = match fen_tabular::NotUtf8Error::from_io_error(&error) {
             Some(error) => (usize::try_from(error.line).unwrap_or(usize::MAX), error.reason()),
             None => (1, error.to_string()),
         };
         let is_text = !bytes.iter().take(512).any(|byte| matches!(byte, 0..9 | 14..32));
         let pickled = "this is not UTF-8 text; a pickled model must be saved with save_model";
-        FileError::at(line, "", if is_text { message.as_str() } else { pickled })
+        FileError::at_line(line, "", if is_text { message.as_str() } else { pickled })
     })
 }
 
@@ -169,7 +169,7 @@ enum FeatureReading {
 
 /// Reusable working memory for a [`Scorer`].
 #[derive(Clone, Default, Debug)]
-pub struct Scratch {
+pub struct ScorerScratch {
     row: Vec<i64>,
     contributions: Vec<i64>,
 }
@@ -186,7 +186,7 @@ pub struct Contribution {
 impl Scorer {
     /// Binds a model to a schema built from it. Returns `None` if the model uses a feature that the schema
     /// lacks.
-    pub fn new(model: Model, schema: &Schema) -> Option<Scorer> {
+    pub fn new(model: Model, schema: &FeatureSchema) -> Option<Scorer> {
         let source = |feature: &Feature| {
             let schema_index = schema.index_of(&feature.name)?;
             let reading = match (&feature.kind, &schema.features().get(schema_index)?.kind) {
@@ -205,7 +205,7 @@ impl Scorer {
         };
         let sources = model.features.iter().map(source).collect::<Option<_>>()?;
         let training_range = model.features.iter().map(|feature| match feature.training_range {
-            Some((low, high)) => (low.key(), high.key()),
+            Some((low, high)) => (low.comparison_key(), high.comparison_key()),
             None => (i64::MIN, i64::MAX),
         });
         let training_range = training_range.collect();
@@ -217,18 +217,18 @@ impl Scorer {
         &self.model
     }
 
-    /// Computes the score. Each feature's value and contribution remain in `scratch` for [`Self::strongest`]
-    /// and [`Self::unseen`].
-    pub fn score(&self, features: &Features, scratch: &mut Scratch) -> Points {
+    /// Computes the score. Each feature's value and contribution remain in `scratch` for [`Self::strongest_contributions`]
+    /// and [`Self::out_of_range_features`].
+    pub fn score(&self, features: &FeatureValues, scratch: &mut ScorerScratch) -> Points {
         let values = features.values();
         scratch.row.clear();
         scratch.row.extend(self.sources.iter().map(|source| {
             let value = values.get(source.schema_index).copied().unwrap_or(FeatureValue::MISSING);
             match &source.reading {
-                FeatureReading::Number => value.key(),
-                FeatureReading::Code => value.code().map_or(i64::MIN, i64::from),
+                FeatureReading::Number => value.comparison_key(),
+                FeatureReading::Code => value.category_code().map_or(i64::MIN, i64::from),
                 FeatureReading::Listed(codes) => {
-                    let code = value.code().and_then(|code| codes.get(usize::try_from(code).ok()?));
+                    let code = value.category_code().and_then(|code| codes.get(usize::try_from(code).ok()?));
                     code.copied().unwrap_or(i64::MIN)
                 }
             }
@@ -236,18 +236,25 @@ impl Scorer {
         scratch.contributions.clear();
         scratch.contributions.resize(self.sources.len(), 0);
         match &self.model.body {
-            ModelBody::Scorecard(card) => Points::new(card.sum(&scratch.row, &mut scratch.contributions)),
+            ModelBody::Scorecard(card) => {
+                Points::new(card.total_score(&scratch.row, &mut scratch.contributions))
+            }
             ModelBody::Trees { forest, output: transform, trees, is_mean, .. } => {
-                let sum = forest.sum(&scratch.row, &mut scratch.contributions);
+                let sum = forest.sum_trees(&scratch.row, &mut scratch.contributions);
                 let count = i64::try_from(*trees).unwrap_or(1).max(1);
-                output(Points::new(if *is_mean { sum / count } else { sum }), *transform)
+                sum_to_score(Points::new(if *is_mean { sum / count } else { sum }), *transform)
             }
         }
     }
 
     /// Returns at most `count` of the largest contributions to the last score, strongest first. They may be
     /// upwards, downwards or, with `None`, in either direction.
-    pub fn strongest(&self, scratch: &Scratch, upwards: Option<bool>, count: usize) -> Vec<Contribution> {
+    pub fn strongest_contributions(
+        &self,
+        scratch: &ScorerScratch,
+        upwards: Option<bool>,
+        count: usize,
+    ) -> Vec<Contribution> {
         let mut found: Vec<(i64, usize)> = Vec::with_capacity(count + 1);
         for (index, contribution) in scratch.contributions.iter().enumerate() {
             let strength = match upwards {
@@ -271,7 +278,7 @@ impl Scorer {
 
     /// Returns the schema indices of the features whose value in the last scored row was outside the training
     /// range.
-    pub fn unseen(&self, scratch: &Scratch) -> Vec<usize> {
+    pub fn out_of_range_features(&self, scratch: &ScorerScratch) -> Vec<usize> {
         let is_outside = |key: i64, (low, high): (i64, i64)| key != i64::MIN && (key < low || key > high);
         let pairs = scratch.row.iter().zip(&self.training_range).enumerate();
         let outside = pairs.filter(|(_, (key, training_range))| is_outside(**key, **training_range));

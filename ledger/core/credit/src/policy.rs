@@ -36,7 +36,7 @@
 use crate::error::FileError;
 use crate::hash::FileHash;
 use crate::shared::FactSource;
-use crate::value::{Points, double};
+use crate::value::{Points, parse_finite_double};
 use core::fmt;
 use data_encoding::BASE64URL_NOPAD;
 use fen_terms::{Currency, Day, Money, PERIODS_MAX, Percent};
@@ -86,7 +86,7 @@ impl fmt::Display for PolicyOutcome {
 
 /// The outcome and terms for scores below an upper bound.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Band {
+pub struct ScoreBand {
     /// The band's name. Defaults to its 1-based number.
     pub name: String,
     /// The exclusive upper bound of the scores. The last band has none.
@@ -109,7 +109,7 @@ pub struct Challenger {
     /// The share of applications that it decides. Zero in shadow mode.
     pub share: Percent,
     /// The bands that map its scores to outcomes.
-    pub bands: Vec<Band>,
+    pub bands: Vec<ScoreBand>,
 }
 
 /// The limits on a model's automatic approvals while it is on trial. The ledger tracks their use.
@@ -135,7 +135,7 @@ pub struct Policy {
     /// The model's file name or hash.
     pub model: String,
     /// The bands that map the model's scores to outcomes.
-    pub bands: Vec<Band>,
+    pub bands: Vec<ScoreBand>,
     /// The maximum amount that is approved automatically.
     pub automatic_up_to: Money,
     /// Whether all applications are referred for manual review.
@@ -249,37 +249,38 @@ struct ChallengerConfig {
 impl Policy {
     /// Parses a policy.
     pub fn read(bytes: &[u8]) -> Result<Policy, FileError> {
-        let text = &*crate::model::text(bytes)?;
-        let file: PolicyConfig = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
+        let text = &*crate::model::decode_text(bytes)?;
+        let file: PolicyConfig =
+            toml::from_str(text).map_err(|error| FileError::from_toml_error(text, &error))?;
         let Some(currency) = Currency::from_number(file.ledger) else {
             let message =
                 format!("{} is not an ISO 4217 currency number, such as 156 for the yuan", file.ledger);
-            return Err(FileError::field("ledger", message));
+            return Err(FileError::in_field("ledger", message));
         };
         let reasons = file.reasons.unwrap_or(4);
         if reasons > BANDS_MAX {
-            return Err(FileError::field("reasons", format!("must be at most {BANDS_MAX}")));
+            return Err(FileError::in_field("reasons", format!("must be at most {BANDS_MAX}")));
         }
-        let challenger = file.challenger.map(|config| challenger(&config)).transpose()?;
-        let sources = sources(file.sources)?;
+        let challenger = file.challenger.map(|config| parse_challenger(&config)).transpose()?;
+        let sources = parse_fact_sources(file.sources)?;
         let indexed_sources = sources.iter().enumerate();
         let source_by_feature = indexed_sources
             .flat_map(|(index, source)| source.features.iter().map(move |name| (name.clone(), index)));
         Ok(Policy {
             source_by_feature: source_by_feature.collect(),
-            hash: FileHash::of(bytes),
+            hash: FileHash::of_bytes(bytes),
             name: file.name.unwrap_or_default(),
             currency,
             model: file.model,
-            bands: bands("bands", &file.bands)?,
-            automatic_up_to: money("automatic_up_to", &file.automatic_up_to)?,
+            bands: parse_bands("bands", &file.bands)?,
+            automatic_up_to: parse_money("automatic_up_to", &file.automatic_up_to)?,
             is_stopped: file.stopped,
             stop_file: file.stop_file,
             refers_unseen: file.unseen == Unseen::Refer,
             reasons,
             reason_texts: file.words,
             challenger,
-            sandbox: file.sandbox.map(|config| sandbox(&config)).transpose()?,
+            sandbox: file.sandbox.map(|config| parse_sandbox_limits(&config)).transpose()?,
             sources,
         })
     }
@@ -290,20 +291,21 @@ impl Policy {
     }
 }
 
-fn sandbox(config: &SandboxConfig) -> Result<SandboxLimits, FileError> {
+fn parse_sandbox_limits(config: &SandboxConfig) -> Result<SandboxLimits, FileError> {
     let last_day = config.last_day.as_ref().map(|day| Day::parse(day));
     if last_day == Some(None) {
-        return Err(FileError::field("sandbox.last_day", "must be a date such as \"2026-12-31\""));
+        return Err(FileError::in_field("sandbox.last_day", "must be a date such as \"2026-12-31\""));
     }
-    let amount = money("sandbox.amount", &config.amount)?;
+    let amount = parse_money("sandbox.amount", &config.amount)?;
     Ok(SandboxLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
 }
 
-fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
+fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
     let mut sources: Vec<FactSource> = Vec::with_capacity(config.len());
     for (index, SourceConfig { name, key, purpose, features }) in config.into_iter().enumerate() {
-        let reject =
-            |field: &str, message: &str| Err(FileError::field(format!("sources[{index}].{field}"), message));
+        let reject = |field: &str, message: &str| {
+            Err(FileError::in_field(format!("sources[{index}].{field}"), message))
+        };
         if name.is_empty() || sources.iter().any(|source| source.name == name) {
             return reject("name", "is empty or a duplicate");
         }
@@ -320,25 +322,29 @@ fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
     Ok(sources)
 }
 
-fn challenger(config: &ChallengerConfig) -> Result<Challenger, FileError> {
+fn parse_challenger(config: &ChallengerConfig) -> Result<Challenger, FileError> {
     let share = config.share.as_ref().map_or(Some(Percent::ZERO), |share| Percent::parse(&share.to_string()));
     let Some(share) = share.filter(|share| !share.exceeds_hundred()) else {
-        return Err(FileError::field("challenger.share", "must be a percentage from 0 to 100"));
+        return Err(FileError::in_field("challenger.share", "must be a percentage from 0 to 100"));
     };
-    Ok(Challenger { model: config.model.clone(), share, bands: bands("challenger.bands", &config.bands)? })
+    Ok(Challenger {
+        model: config.model.clone(),
+        share,
+        bands: parse_bands("challenger.bands", &config.bands)?,
+    })
 }
 
-fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
+fn parse_bands(field: &str, config: &[BandConfig]) -> Result<Vec<ScoreBand>, FileError> {
     let reject = |index: usize, name: &str, message: &str| {
-        Err(FileError::field(
+        Err(FileError::in_field(
             format!("{field}[{index}]{}{name}", if name.is_empty() { "" } else { "." }),
             message,
         ))
     };
     if config.is_empty() || config.len() > BANDS_MAX {
-        return Err(FileError::field(field, format!("must have 1 to {BANDS_MAX} bands")));
+        return Err(FileError::in_field(field, format!("must have 1 to {BANDS_MAX} bands")));
     }
-    let mut bands: Vec<Band> = Vec::with_capacity(config.len());
+    let mut bands: Vec<ScoreBand> = Vec::with_capacity(config.len());
     for (index, band) in config.iter().enumerate() {
         let is_last = index + 1 == config.len();
         let below = match &band.below {
@@ -351,7 +357,7 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
             }
             None if !is_last => return reject(index, "below", "is missing; only the last band omits it"),
             None => None,
-            Some(value) => match double(&value.to_string()).ok().and_then(Points::from_f64) {
+            Some(value) => match parse_finite_double(&value.to_string()).ok().and_then(Points::from_f64) {
                 Some(below) => Some(below),
                 None => return reject(index, "below", "is not a score"),
             },
@@ -360,7 +366,7 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
             return reject(index, "below", "must be greater than that of the previous band");
         }
         let name = |name: &str| format!("{field}[{index}].{name}");
-        let limit = band.limit.as_ref().map(|limit| money(&name("limit"), limit)).transpose()?;
+        let limit = band.limit.as_ref().map(|limit| parse_money(&name("limit"), limit)).transpose()?;
         if band.decision == PolicyOutcome::Approve && limit.is_none_or(Money::is_zero) {
             return reject(index, "limit", "an approving band must specify a maximum amount");
         }
@@ -372,7 +378,7 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
         if band.periods.is_some_and(|periods| periods == 0 || periods > periods_max) {
             return reject(index, "periods", &format!("must be 1 to {periods_max}"));
         }
-        bands.push(Band {
+        bands.push(ScoreBand {
             name: band.name.clone().unwrap_or_else(|| (index + 1).to_string()),
             below,
             outcome: band.decision,
@@ -385,8 +391,8 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
 }
 
 /// Parses an amount in minor units.
-fn money(field: &str, value: &NumberOrString) -> Result<Money, FileError> {
+fn parse_money(field: &str, value: &NumberOrString) -> Result<Money, FileError> {
     Money::parse(&value.to_string(), 0).filter(|money| *money <= Money::PRINCIPAL_MAX).ok_or_else(|| {
-        FileError::field(field, format!("'{value}' is not an amount in minor units, such as \"20000000\""))
+        FileError::in_field(field, format!("'{value}' is not an amount in minor units, such as \"20000000\""))
     })
 }

@@ -1,6 +1,6 @@
 //! Feature schemas and feature sets. Every validation error names the feature that caused it.
 //!
-//! A [`Schema`] lists the features that one or more models require. **Feature hash:** BLAKE3 over the
+//! A [`FeatureSchema`] lists the features that one or more models require. **Feature hash:** BLAKE3 over the
 //! schema's BLAKE3 hash and the eight little-endian bytes of each feature's double, in name order. A missing
 //! value is `0x7ff8000000000000`, zero has no sign, and a text is encoded as its index (also a double) among
 //! its feature's texts. The schema is hashed as text: each name and its texts in order, each followed by a
@@ -117,7 +117,7 @@ impl fmt::Display for InvalidFeature {
 
 /// The features that one or more models require, sorted by name.
 #[derive(Clone, Debug)]
-pub struct Schema {
+pub struct FeatureSchema {
     features: Vec<Feature>,
     indices: HashMap<String, usize>,
     hash: [u8; 32],
@@ -148,9 +148,11 @@ impl fmt::Display for SchemaError {
     }
 }
 
-impl Schema {
+impl FeatureSchema {
     /// Merges the features of several models. Names must be unique within each model.
-    pub fn of<'f>(models: impl IntoIterator<Item = &'f [Feature]>) -> Result<Schema, SchemaError> {
+    pub fn merge_features<'f>(
+        models: impl IntoIterator<Item = &'f [Feature]>,
+    ) -> Result<FeatureSchema, SchemaError> {
         let mut by_name: BTreeMap<&str, Feature> = BTreeMap::new();
         for feature in models.into_iter().flatten() {
             match by_name.entry(&feature.name) {
@@ -179,7 +181,7 @@ impl Schema {
         }
         let indices =
             features.iter().enumerate().map(|(position, feature)| (feature.name.clone(), position)).collect();
-        Ok(Schema { features, indices, hash: hasher.finalize().into() })
+        Ok(FeatureSchema { features, indices, hash: hasher.finalize().into() })
     }
 
     /// Returns the features, sorted by name.
@@ -200,7 +202,7 @@ impl Schema {
             (
                 FeatureKind::Number | FeatureKind::Code,
                 FeatureInput::Number(text) | FeatureInput::Text(text),
-            ) => number(text)?,
+            ) => parse_number(text)?,
             (FeatureKind::Number | FeatureKind::Code, FeatureInput::Boolean(flag)) => {
                 FeatureValue::from_integer(u32::from(flag))
             }
@@ -211,7 +213,8 @@ impl Schema {
         if value.is_missing() && !feature.may_be_missing {
             return Err(FeatureErrorKind::Required);
         }
-        if feature.kind == FeatureKind::Code && value >= FeatureValue::ZERO && value.code().is_none() {
+        if feature.kind == FeatureKind::Code && value >= FeatureValue::ZERO && value.category_code().is_none()
+        {
             return Err(FeatureErrorKind::NotACode(value.to_string()));
         }
         Ok(value)
@@ -238,7 +241,7 @@ fn merge_feature(merged: &mut Feature, other: &Feature) -> Result<(), SchemaErro
     Ok(())
 }
 
-fn number(text: &str) -> Result<FeatureValue, FeatureErrorKind> {
+fn parse_number(text: &str) -> Result<FeatureValue, FeatureErrorKind> {
     FeatureValue::parse(text).map_err(|error| match error {
         NotANumber::Malformed => FeatureErrorKind::NotANumber(text.to_owned()),
         NotANumber::TooLarge => FeatureErrorKind::TooLarge(text.to_owned()),
@@ -267,22 +270,22 @@ fn category_index(texts: &[String], input: FeatureInput) -> Result<FeatureValue,
 
 /// A complete set of feature values, in schema order.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Features {
+pub struct FeatureValues {
     values: Vec<FeatureValue>,
 }
 
-impl Features {
+impl FeatureValues {
     /// Returns the values in schema order.
     pub fn values(&self) -> &[FeatureValue] {
         &self.values
     }
 
     /// Returns the hash that identifies the set. See the module documentation.
-    pub fn hash(&self, schema: &Schema) -> FeaturesHash {
+    pub fn hash(&self, schema: &FeatureSchema) -> FeaturesHash {
         let mut bytes = Vec::with_capacity(32 + self.values.len() * 8);
         bytes.extend(schema.hash);
         for value in &self.values {
-            bytes.extend_from_slice(&value.bits().to_le_bytes());
+            bytes.extend_from_slice(&value.canonical_bits().to_le_bytes());
         }
         FeaturesHash::new(blake3::hash(&bytes).into())
     }
@@ -292,7 +295,7 @@ impl Features {
 /// up.
 #[derive(Debug)]
 pub struct FeatureReader<'s> {
-    schema: &'s Schema,
+    schema: &'s FeatureSchema,
     order: Vec<usize>,
     provided_count: usize,
     values: Vec<Option<FeatureValue>>,
@@ -304,12 +307,12 @@ const ERRORS_MAX: usize = 20;
 
 impl<'s> FeatureReader<'s> {
     /// Creates a reader for a schema.
-    pub fn new(schema: &'s Schema) -> FeatureReader<'s> {
+    pub fn new(schema: &'s FeatureSchema) -> FeatureReader<'s> {
         Self::with_order(schema, Vec::new())
     }
 
     /// Creates a reader that starts from the input [order](FeatureReader::into_order) of an earlier reader.
-    pub fn with_order(schema: &'s Schema, mut order: Vec<usize>) -> FeatureReader<'s> {
+    pub fn with_order(schema: &'s FeatureSchema, mut order: Vec<usize>) -> FeatureReader<'s> {
         let count = schema.features.len();
         if order.len() != count || order.iter().any(|index| *index >= count) {
             order = (0..count).collect();
@@ -323,12 +326,12 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Returns the reader's schema.
-    pub fn schema(&self) -> &'s Schema {
+    pub fn schema(&self) -> &'s FeatureSchema {
         self.schema
     }
 
     /// Adds one feature to the current set.
-    pub fn put(&mut self, name: &str, input: FeatureInput) {
+    pub fn add_feature(&mut self, name: &str, input: FeatureInput) {
         let expected = self.order.get(self.provided_count).copied();
         let index = match expected {
             Some(index) if self.schema.features[index].name == name => Some(index),
@@ -352,7 +355,7 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Returns whether a feature has been provided for the current set.
-    pub fn has(&self, name: &str) -> bool {
+    pub fn has_feature(&self, name: &str) -> bool {
         self.schema.index_of(name).is_some_and(|index| self.values[index].is_some())
     }
 
@@ -364,7 +367,7 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Returns the completed set, or its first twenty errors, and resets the reader for the next set.
-    pub fn finish(&mut self) -> Result<Features, Vec<InvalidFeature>> {
+    pub fn finish(&mut self) -> Result<FeatureValues, Vec<InvalidFeature>> {
         let schema = self.schema;
         for (position, feature) in schema.features.iter().enumerate() {
             if self.values[position].is_none() {
@@ -375,6 +378,6 @@ impl<'s> FeatureReader<'s> {
         let values =
             self.values.iter_mut().map(|value| value.take().unwrap_or(FeatureValue::MISSING)).collect();
         let errors = std::mem::take(&mut self.errors);
-        if errors.is_empty() { Ok(Features { values }) } else { Err(errors) }
+        if errors.is_empty() { Ok(FeatureValues { values }) } else { Err(errors) }
     }
 }

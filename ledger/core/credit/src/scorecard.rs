@@ -83,7 +83,7 @@ struct Characteristic {
 
 impl Scorecard {
     /// Returns the total score for a row of keys, and writes each characteristic's contribution.
-    pub(crate) fn sum(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
+    pub(crate) fn total_score(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
         let mut sum = self.base;
         for ((characteristic, key), contribution) in self.characteristics.iter().zip(row).zip(contributions) {
             let points = if *key == i64::MIN {
@@ -101,22 +101,23 @@ impl Scorecard {
 
 /// Parses a scorecard file.
 pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
-    let file: ScorecardFile = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
+    let file: ScorecardFile =
+        toml::from_str(text).map_err(|error| FileError::from_toml_error(text, &error))?;
     if file.characteristic.is_empty() {
-        return Err(FileError::field("characteristic", "the scorecard has none"));
+        return Err(FileError::in_field("characteristic", "the scorecard has none"));
     }
     if file.characteristic.len() > FEATURES_MAX {
         let message =
             format!("there are {}; at most {FEATURES_MAX} are supported", file.characteristic.len());
-        return Err(FileError::field("characteristic", message));
+        return Err(FileError::in_field("characteristic", message));
     }
-    let base = points("scorecard.base", file.scorecard.base)?.get();
+    let base = points_from_f64("scorecard.base", file.scorecard.base)?.get();
     let mut features: Vec<Feature> = Vec::with_capacity(file.characteristic.len());
     let mut characteristics = Vec::with_capacity(features.capacity());
     for fields in &file.characteristic {
         if fields.feature.is_empty() || features.iter().any(|feature| feature.name == fields.feature) {
             let message = format!("'{}' is empty or duplicated", fields.feature);
-            return Err(FileError::field("characteristic.feature", message));
+            return Err(FileError::in_field("characteristic.feature", message));
         }
         let (kind, characteristic) = fields.read()?;
         let (name, may_be_missing) = (fields.feature.clone(), fields.missing.is_some());
@@ -126,9 +127,9 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
     Ok(ParsedScorecard { name: file.scorecard.name, features, card: Scorecard { base, characteristics } })
 }
 
-fn points(field: &str, double: f64) -> Result<Points, FileError> {
+fn points_from_f64(field: &str, double: f64) -> Result<Points, FileError> {
     Points::from_f64(double).ok_or_else(|| {
-        FileError::field(field, format!("{double} points are out of range (at most {})", Points::PART_MAX))
+        FileError::in_field(field, format!("{double} points are out of range (at most {})", Points::PART_MAX))
     })
 }
 
@@ -137,11 +138,11 @@ impl CharacteristicFields {
         let field = |name: &str| format!("{}.{name}", self.feature);
         let (kind, upper_bounds, list) = match (&self.bands, &self.values) {
             (Some(bands), None) => {
-                let (upper_bounds, list) = self.bands(bands)?;
+                let (upper_bounds, list) = self.parse_bands(bands)?;
                 (FeatureKind::Number, upper_bounds, list)
             }
             (None, Some(values)) if !values.is_empty() => {
-                let points = values.values().map(|value| points(&field("values"), *value));
+                let points = values.values().map(|value| points_from_f64(&field("values"), *value));
                 // The band of the value at index n has the upper bound n + 1.
                 let upper_bounds =
                     (1..values.len()).map(|end| i64::try_from(end).unwrap_or(i64::MAX)).collect();
@@ -153,14 +154,14 @@ impl CharacteristicFields {
             }
             (_, _) => {
                 let message = "must have either bands or values, and they must not be empty";
-                return Err(FileError::field(&self.feature, message));
+                return Err(FileError::in_field(&self.feature, message));
             }
         };
         let units: Vec<i64> = list.iter().map(|points: &Points| points.get()).collect();
-        let missing = self.missing.map(|double| points(&field("missing"), double)).transpose()?;
+        let missing = self.missing.map(|double| points_from_f64(&field("missing"), double)).transpose()?;
         let (min, max) = (units.iter().min(), units.iter().max());
         let middle = i64::midpoint(min.copied().unwrap_or_default(), max.copied().unwrap_or_default());
-        let neutral = self.neutral.map(|double| points(&field("neutral"), double)).transpose()?;
+        let neutral = self.neutral.map(|double| points_from_f64(&field("neutral"), double)).transpose()?;
         Ok((
             kind,
             Characteristic {
@@ -172,27 +173,27 @@ impl CharacteristicFields {
         ))
     }
 
-    fn bands(&self, bands: &[Band]) -> Result<(Vec<i64>, Vec<Points>), FileError> {
+    fn parse_bands(&self, bands: &[Band]) -> Result<(Vec<i64>, Vec<Points>), FileError> {
         let field = format!("{}.bands", self.feature);
         let Some((last, bounded)) = bands.split_last() else {
-            return Err(FileError::field(field, "must not be empty"));
+            return Err(FileError::in_field(field, "must not be empty"));
         };
         if last.below.is_some() {
             let message = "the last band must have no 'below', so that every number falls in a band";
-            return Err(FileError::field(field, message));
+            return Err(FileError::in_field(field, message));
         }
         let upper_bounds: Option<Vec<f64>> = bounded.iter().map(|band| band.below).collect();
         let Some(upper_bounds) =
             upper_bounds.filter(|upper_bounds| upper_bounds.iter().all(|end| end.is_finite()))
         else {
-            return Err(FileError::field(field, "every band except the last must have a numeric 'below'"));
+            return Err(FileError::in_field(field, "every band except the last must have a numeric 'below'"));
         };
         let upper_bounds: Vec<i64> =
-            upper_bounds.into_iter().map(|end| FeatureValue::ordered(end).key()).collect();
+            upper_bounds.into_iter().map(|end| FeatureValue::from_threshold(end).comparison_key()).collect();
         if !upper_bounds.is_sorted_by(|one, next| one < next) {
-            return Err(FileError::field(field, "the band limits must be in ascending order"));
+            return Err(FileError::in_field(field, "the band limits must be in ascending order"));
         }
-        let points = bands.iter().map(|band| points(&field, band.points));
+        let points = bands.iter().map(|band| points_from_f64(&field, band.points));
         Ok((upper_bounds, points.collect::<Result<_, _>>()?))
     }
 }

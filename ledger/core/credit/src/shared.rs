@@ -170,7 +170,7 @@ pub fn verify_record(
         claims.consent.id().ok_or_else(|| malformed("its consent is neither a UUID nor a number"))?;
     check_consent(&claims, source, (customer, now))?;
     for (name, value) in &claims.facts {
-        put(reader, name, value.get());
+        add_json_feature(reader, name, value.get());
     }
     Ok(ConsentedRecord { consent, record: RecordHash::of(record.as_bytes()) })
 }
@@ -200,15 +200,15 @@ fn check_consent(
 }
 
 /// A value as its source wrote it: a number keeps its digits.
-fn put(reader: &mut FeatureReader, name: &str, json: &str) {
+fn add_json_feature(reader: &mut FeatureReader, name: &str, json: &str) {
     match json.as_bytes().first() {
-        Some(b'n') => reader.put(name, FeatureInput::Missing),
-        Some(b't' | b'f') => reader.put(name, FeatureInput::Boolean(json == "true")),
+        Some(b'n') => reader.add_feature(name, FeatureInput::Missing),
+        Some(b't' | b'f') => reader.add_feature(name, FeatureInput::Boolean(json == "true")),
         Some(b'"') => {
             let text: String = serde_json::from_str(json).unwrap_or_default();
-            reader.put(name, FeatureInput::Text(&text));
+            reader.add_feature(name, FeatureInput::Text(&text));
         }
-        Some(b'[' | b'{') | None => reader.put(name, FeatureInput::Other),
-        Some(_digit) => reader.put(name, FeatureInput::Number(json)),
+        Some(b'[' | b'{') | None => reader.add_feature(name, FeatureInput::Other),
+        Some(_digit) => reader.add_feature(name, FeatureInput::Number(json)),
     }
 }

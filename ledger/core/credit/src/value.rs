@@ -13,7 +13,7 @@ pub struct FeatureValue(i64);
 const ZERO_MAX: i64 = 1.000_000_018_002_509_5e-35_f64.to_bits().cast_signed();
 
 /// The mask for all bits of a double except the sign.
-const MAGNITUDE: u64 = u64::MAX >> 1;
+const MAGNITUDE_MASK: u64 = u64::MAX >> 1;
 
 /// The reason why a text is not a valid feature value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -32,22 +32,22 @@ impl FeatureValue {
 
     /// Converts a double. NaN becomes the missing value.
     pub fn new(double: f64) -> FeatureValue {
-        let value = Self::ordered(double);
+        let value = Self::from_threshold(double);
         if value.0.unsigned_abs() <= ZERO_MAX.unsigned_abs() { Self::ZERO } else { value }
     }
 
     /// Converts a double for use as a threshold, without rounding small values to zero.
-    pub(crate) fn ordered(double: f64) -> FeatureValue {
+    pub(crate) fn from_threshold(double: f64) -> FeatureValue {
         if double.is_nan() {
             return Self::MISSING;
         }
-        let magnitude = (double.to_bits() & MAGNITUDE).cast_signed();
+        let magnitude = (double.to_bits() & MAGNITUDE_MASK).cast_signed();
         FeatureValue(if double.is_sign_negative() { -magnitude } else { magnitude })
     }
 
     /// Parses a decimal number such as `-12.5` or `3e4`.
     pub fn parse(text: &str) -> Result<FeatureValue, NotANumber> {
-        Ok(Self::new(double(text)?))
+        Ok(Self::new(parse_finite_double(text)?))
     }
 
     /// Converts an integer.
@@ -61,22 +61,22 @@ impl FeatureValue {
     }
 
     /// Returns the integer used for comparisons.
-    pub(crate) const fn key(self) -> i64 {
+    pub(crate) const fn comparison_key(self) -> i64 {
         self.0
     }
 
     /// Returns the canonical bits of the double. Zero has no sign, and the missing value is the standard NaN.
-    pub const fn bits(self) -> u64 {
+    pub const fn canonical_bits(self) -> u64 {
         if self.is_missing() {
             return 0x7ff8_0000_0000_0000;
         }
-        let sign = if self.0 < 0 { !MAGNITUDE } else { 0 };
+        let sign = if self.0 < 0 { !MAGNITUDE_MASK } else { 0 };
         self.0.unsigned_abs() | sign
     }
 
     /// Returns the value as a category code if it is a non-negative integer that fits in 31 bits.
-    pub fn code(self) -> Option<u32> {
-        let double = f64::from_bits(self.bits());
+    pub fn category_code(self) -> Option<u32> {
+        let double = f64::from_bits(self.canonical_bits());
         let code = Points::scale_to_integer(double, 0)?;
         let code = u32::try_from(code).ok().filter(|code| *code <= u32::MAX >> 1)?;
         (Self::from_integer(code) == self).then_some(code)
@@ -84,7 +84,7 @@ impl FeatureValue {
 }
 
 /// Parses a finite double. Rejects the special names that Rust accepts (`inf`, `nan`).
-pub(crate) fn double(text: &str) -> Result<f64, NotANumber> {
+pub(crate) fn parse_finite_double(text: &str) -> Result<f64, NotANumber> {
     let is_decimal = |byte: u8| byte.is_ascii_digit() || matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E');
     if !text.bytes().all(is_decimal) {
         return Err(NotANumber::Malformed);
@@ -96,7 +96,11 @@ pub(crate) fn double(text: &str) -> Result<f64, NotANumber> {
 impl fmt::Display for FeatureValue {
     /// Writes the shortest decimal that parses to the same value.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_missing() { f.pad("missing") } else { write!(f, "{}", f64::from_bits(self.bits())) }
+        if self.is_missing() {
+            f.pad("missing")
+        } else {
+            write!(f, "{}", f64::from_bits(self.canonical_bits()))
+        }
     }
 }
 
@@ -111,7 +115,7 @@ impl fmt::Debug for FeatureValue {
 pub struct Points(i64);
 
 /// The number of decimal places in [`Points`].
-const DECIMALS: usize = 10;
+const POINTS_DECIMAL_PLACES: usize = 10;
 
 impl Points {
     /// Zero.
@@ -140,17 +144,17 @@ impl Points {
 
     /// Parses a decimal, rounding to the nearest unit.
     pub fn parse(text: &str) -> Option<Points> {
-        Self::scale_to_integer(double(text).ok()?, 10).map(Points)
+        Self::scale_to_integer(parse_finite_double(text).ok()?, 10).map(Points)
     }
 
     /// Returns the absolute difference between two values.
-    pub const fn distance(self, other: Points) -> u64 {
+    pub const fn abs_diff(self, other: Points) -> u64 {
         self.0.abs_diff(other.0)
     }
 
     /// Computes `double` times ten to the power `decimals` in integer arithmetic, rounding half to even.
     fn scale_to_integer(double: f64, decimals: u32) -> Option<i64> {
-        let bits = double.to_bits() & MAGNITUDE;
+        let bits = double.to_bits() & MAGNITUDE_MASK;
         let (exponent, fraction) = (bits >> 52, bits & ((1 << 52) - 1));
         let mantissa = if exponent == 0 { fraction } else { fraction | (1 << 52) };
         // The double is mantissa * 2^(exponent - 1075). The product needs at most 87 bits.
@@ -177,7 +181,7 @@ impl fmt::Display for Points {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (units, one) = (self.0.unsigned_abs(), Self::ONE.0.unsigned_abs());
         let sign = if self.0 < 0 { "-" } else { "" };
-        let fraction = format!("{:0DECIMALS$}", units % one);
+        let fraction = format!("{:0POINTS_DECIMAL_PLACES$}", units % one);
         let fraction = fraction.trim_end_matches('0');
         let point = if fraction.is_empty() { "" } else { "." };
         f.pad(&format!("{sign}{}{point}{fraction}", units / one))
@@ -200,7 +204,10 @@ mod tests {
         let values: Vec<FeatureValue> = texts.iter().map(|text| FeatureValue::parse(text).unwrap()).collect();
         assert!(values.is_sorted() && FeatureValue::MISSING < values[0]);
         for (value, text) in values.iter().zip(texts) {
-            assert_eq!(f64::from_bits(value.bits()).to_bits(), text.parse::<f64>().unwrap().to_bits());
+            assert_eq!(
+                f64::from_bits(value.canonical_bits()).to_bits(),
+                text.parse::<f64>().unwrap().to_bits()
+            );
         }
         assert_eq!(FeatureValue::parse("-0.0"), Ok(FeatureValue::ZERO));
         assert_eq!(FeatureValue::parse("1e-36"), Ok(FeatureValue::ZERO));
@@ -217,14 +224,14 @@ mod tests {
 
     #[test]
     fn codes_are_integers() {
-        let code = |text: &str| FeatureValue::parse(text).unwrap().code();
+        let code = |text: &str| FeatureValue::parse(text).unwrap().category_code();
         assert_eq!(code("0"), Some(0));
         assert_eq!(code("17.0"), Some(17));
         assert_eq!(code("2147483647"), Some(2_147_483_647));
         for text in ["-1", "0.5", "2147483648", "1e300", "1e-20"] {
             assert_eq!(code(text), None, "{text}");
         }
-        assert_eq!(FeatureValue::MISSING.code(), None);
+        assert_eq!(FeatureValue::MISSING.category_code(), None);
     }
 
     #[test]

@@ -39,7 +39,7 @@ fn model_file_declares_its_features() {
         |name: &str| Model::read(&std::fs::read(crate_dir("tests/models").join(name)).unwrap()).unwrap();
     let plain = read("plain-2.1.0.txt");
     assert_eq!(
-        (plain.format_name().as_str(), plain.trees(), plain.is_probability()),
+        (plain.format_name().as_str(), plain.tree_count(), plain.is_probability()),
         ("LightGBM v2", 12, true)
     );
     let names: Vec<&str> = plain.features().iter().map(|feature| feature.name.as_str()).collect();

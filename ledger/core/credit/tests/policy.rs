@@ -5,8 +5,8 @@
 mod common;
 
 use fen_credit::{
-    Cause, Decider, Decision, FeatureInput, FeatureReader, FileError, Model, Policy, PolicyOutcome, Request,
-    Scratch, open_policy,
+    Decider, Decision, DecisionRequest, FeatureInput, FeatureReader, FileError, Model, OutcomeCause, Policy,
+    PolicyOutcome, ScorerScratch, open_policy,
 };
 use fen_terms::Money;
 
@@ -61,15 +61,15 @@ fn decider(policy: &str) -> Result<Decider, FileError> {
 
 fn decide<'d>(decider: &'d Decider, employed: &str, home: &str, amount: Option<u128>) -> Decision<'d> {
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put(
+    reader.add_feature(
         "months_employed",
         if employed.is_empty() { FeatureInput::Missing } else { FeatureInput::Number(employed) },
     );
-    reader.put("home", FeatureInput::Text(home));
+    reader.add_feature("home", FeatureInput::Text(home));
     let features = reader.finish().unwrap();
     let amount = amount.map(Money::new);
-    let request = Request { subject: Some("77"), amount, ..Request::new(&features) };
-    decider.decide(&request, &mut Scratch::default())
+    let request = DecisionRequest { subject: Some("77"), amount, ..DecisionRequest::new(&features) };
+    decider.decide(&request, &mut ScorerScratch::default())
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn score_maps_to_a_band() {
             (decision.score.to_string().as_str(), decision.outcome, decision.band),
             (score, outcome, band)
         );
-        assert_eq!(decision.cause, Cause::Score);
+        assert_eq!(decision.cause, OutcomeCause::Score);
     }
 }
 
@@ -94,10 +94,10 @@ fn score_maps_to_a_band() {
 fn only_small_amounts_are_approved_automatically() {
     let decider = decider(POLICY).unwrap();
     for (amount, outcome, cause, limit) in [
-        (None, PolicyOutcome::Approve, Cause::Score, 20_000_000),
-        (Some(20_000_000), PolicyOutcome::Approve, Cause::Score, 20_000_000),
-        (Some(20_000_001), PolicyOutcome::Refer, Cause::AboveAutomatic, 30_000_000),
-        (Some(30_000_001), PolicyOutcome::Refer, Cause::AboveLimit, 30_000_000),
+        (None, PolicyOutcome::Approve, OutcomeCause::Score, 20_000_000),
+        (Some(20_000_000), PolicyOutcome::Approve, OutcomeCause::Score, 20_000_000),
+        (Some(20_000_001), PolicyOutcome::Refer, OutcomeCause::AboveAutomatic, 30_000_000),
+        (Some(30_000_001), PolicyOutcome::Refer, OutcomeCause::AboveLimit, 30_000_000),
     ] {
         let decision = decide(&decider, "30", "own", amount);
         assert_eq!((decision.outcome, decision.cause), (outcome, cause));
@@ -131,7 +131,7 @@ fn reasons_support_the_outcome() {
 fn stopped_policy_refers_every_case() {
     let stopped = decider(&POLICY.replace("reasons = 1", "stopped = true")).unwrap();
     let decision = decide(&stopped, "30", "own", Some(1));
-    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, Cause::Stopped));
+    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, OutcomeCause::Stopped));
 }
 
 #[test]
@@ -154,13 +154,13 @@ fn challenger_shadows_or_decides_its_share() {
     // The challenger decides a share of the subjects, always the same ones.
     let half = with("\"25\"");
     let mut reader = FeatureReader::new(half.schema());
-    reader.put("home", FeatureInput::Text("own"));
-    reader.put("months_employed", FeatureInput::Number("30"));
+    reader.add_feature("home", FeatureInput::Text("own"));
+    reader.add_feature("months_employed", FeatureInput::Number("30"));
     let features = reader.finish().unwrap();
     let challenged = (0..1_000).filter(|subject: &i32| {
         let subject = subject.to_string();
-        let request = Request { subject: Some(&subject), ..Request::new(&features) };
-        half.decide(&request, &mut Scratch::default()).outcome == PolicyOutcome::Refer
+        let request = DecisionRequest { subject: Some(&subject), ..DecisionRequest::new(&features) };
+        half.decide(&request, &mut ScorerScratch::default()).outcome == PolicyOutcome::Refer
     });
     let count = challenged.count();
     assert!((200..300).contains(&count), "{count} of 1,000, expected about 250");
@@ -237,10 +237,10 @@ fn scorecard_errors_name_the_field() {
 fn every_invalid_feature_is_reported() {
     let decider = decider(POLICY).unwrap();
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put("months_employed", FeatureInput::Text("1,5"));
-    reader.put("home", FeatureInput::Text("castle"));
-    reader.put("home", FeatureInput::Text("own"));
-    reader.put("dog", FeatureInput::Boolean(true));
+    reader.add_feature("months_employed", FeatureInput::Text("1,5"));
+    reader.add_feature("home", FeatureInput::Text("castle"));
+    reader.add_feature("home", FeatureInput::Text("own"));
+    reader.add_feature("dog", FeatureInput::Boolean(true));
     let errors: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
     assert_eq!(
         errors,
@@ -251,14 +251,14 @@ fn every_invalid_feature_is_reported() {
             "dog: no model uses this feature",
         ]
     );
-    reader.put("months_employed", FeatureInput::Number("1e999"));
+    reader.add_feature("months_employed", FeatureInput::Number("1e999"));
     let errors: Vec<String> = reader.finish().unwrap_err().iter().map(ToString::to_string).collect();
     assert_eq!(
         errors,
         ["months_employed: '1e999' is out of range", "home: is missing; use null if the value is unknown"]
     );
-    reader.put("home", FeatureInput::Missing);
-    reader.put("months_employed", FeatureInput::Missing);
+    reader.add_feature("home", FeatureInput::Missing);
+    reader.add_feature("months_employed", FeatureInput::Missing);
     assert_eq!(
         reader.finish().unwrap_err()[0].to_string(),
         "home: the scorecard has no points for a missing value"

@@ -6,8 +6,8 @@
 use data_encoding::BASE64URL_NOPAD as BASE64;
 use fen_credit::shared::{SharedRecordError, verify_record};
 use fen_credit::{
-    Cause, ConsentedRecord, Decider, FeatureInput, FeatureReader, Features, Model, Policy, PolicyOutcome,
-    Request, Scratch,
+    ConsentedRecord, Decider, DecisionRequest, FeatureInput, FeatureReader, FeatureValues, Model,
+    OutcomeCause, Policy, PolicyOutcome, ScorerScratch,
 };
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
@@ -50,9 +50,13 @@ fn decider() -> Decider {
     Decider::new(Policy::read(policy.as_bytes()).unwrap(), |_| Model::read(CARD)).unwrap()
 }
 
-fn read(decider: &Decider, record: &str, now: u64) -> Result<(Features, ConsentedRecord), SharedRecordError> {
+fn read(
+    decider: &Decider,
+    record: &str,
+    now: u64,
+) -> Result<(FeatureValues, ConsentedRecord), SharedRecordError> {
     let mut reader = FeatureReader::new(decider.schema());
-    reader.put("home", FeatureInput::Text("own"));
+    reader.add_feature("home", FeatureInput::Text("own"));
     let shared = verify_record(record, (&decider.policy().sources, "77", now), &mut reader)?;
     Ok((reader.finish().unwrap(), shared))
 }
@@ -63,11 +67,11 @@ fn signed_fact_is_scored_and_covered_by_decision_hash() {
     let (features, shared) = read(&decider, &signed(CLAIMS, &key(7)), NOW).unwrap();
     assert_eq!(shared.consent, 0x0192_f0a1_0000_7000_8000_0000_0000_0001);
     let list = [shared];
-    let with = Request { shared: &list, ..Request::new(&features) };
-    let mut scratch = Scratch::default();
+    let with = DecisionRequest { shared: &list, ..DecisionRequest::new(&features) };
+    let mut scratch = ScorerScratch::default();
     let decision = decider.decide(&with, &mut scratch);
     assert_eq!((decision.score.to_string().as_str(), decision.outcome), ("32", PolicyOutcome::Approve));
-    let without = decider.decide(&Request::new(&features), &mut scratch);
+    let without = decider.decide(&DecisionRequest::new(&features), &mut scratch);
     assert_eq!(decision.features, without.features);
     assert_ne!(decision.hash(), without.hash());
 }
@@ -114,7 +118,7 @@ fn full_sandbox_refers_approvals() {
     assert_eq!((sandbox.approvals, sandbox.amount.get()), (5, 3_000_000));
     assert_eq!(sandbox.last_day.unwrap().to_string(), "2026-12-31");
     let (features, _) = read(&decider, &signed(CLAIMS, &key(7)), NOW).unwrap();
-    let request = Request { is_sandbox_full: true, ..Request::new(&features) };
-    let decision = decider.decide(&request, &mut Scratch::default());
-    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, Cause::Sandbox));
+    let request = DecisionRequest { is_sandbox_full: true, ..DecisionRequest::new(&features) };
+    let decision = decider.decide(&request, &mut ScorerScratch::default());
+    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, OutcomeCause::Sandbox));
 }

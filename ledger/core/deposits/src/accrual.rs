@@ -93,9 +93,9 @@ impl InterestTotals {
             from,
             to: breakdown.until,
             days: breakdown.days,
-            amount: millionths(amount, &self.one),
+            amount: fraction_to_millionths(amount, &self.one),
             annual_rate,
-            interest: millionths(interest, &(&self.one * &scale.denominator)),
+            interest: fraction_to_millionths(interest, &(&self.one * &scale.denominator)),
         });
     }
 }
@@ -105,14 +105,14 @@ impl InterestTotals {
     fn round_last(&mut self, rounding_difference: &BigInt, scale: &InterestDenominator) {
         let one = &self.one * &scale.denominator;
         if let Some(line) = self.breakdown.as_mut().and_then(|breakdown| breakdown.lines.last_mut()) {
-            line.interest = line.interest.saturating_add(millionths(rounding_difference, &one));
+            line.interest = line.interest.saturating_add(fraction_to_millionths(rounding_difference, &one));
         }
     }
 }
 
 /// Converts a fraction to millionths, rounding half away from zero. Saturates at a value that no deposit
 /// reaches.
-fn millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
+fn fraction_to_millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
     let half = if numerator.sign() == Sign::Minus { -denominator } else { denominator.clone() };
     let rounded = (numerator * 2_000_000 + half) / (denominator * 2);
     i128::try_from(rounded).unwrap_or(i128::MAX)
@@ -120,7 +120,7 @@ fn millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
 
 impl RoundingPeriod<'_> {
     /// Returns the period's interest, or `None` if it overflows 128 bits.
-    pub(crate) fn earned(&self) -> Option<EarnedPeriodInterest> {
+    pub(crate) fn earned_interest(&self) -> Option<EarnedPeriodInterest> {
         self.round_interest(&self.sum_interest(None)?)
     }
 
@@ -159,12 +159,12 @@ impl RoundingPeriod<'_> {
                     breakdown.lines.len()
                 });
                 if has_minimum && start < earns_until {
-                    self.add_credit(&mut sums, &amount_on(&bearing_balances, start), start, ticks)?;
+                    self.add_credit(&mut sums, &balance_on(&bearing_balances, start), start, ticks)?;
                 }
                 self.add_overdraft(&mut sums, start, ticks)?;
                 if sums.breakdown.as_ref().is_some_and(|breakdown| breakdown.lines.len() == lines) {
                     let amount =
-                        amount_on(&bearing_balances, start) * &sums.one_per_day + self.earning * &sums.one;
+                        balance_on(&bearing_balances, start) * &sums.one_per_day + self.earning * &sums.one;
                     sums.add_line(start, AnnualRate::ZERO, (&amount, &BigInt::ZERO), self.scale);
                 }
             }
@@ -252,7 +252,7 @@ impl RoundingPeriod<'_> {
     }
 
     /// Returns the rates that apply on a day.
-    fn rates(&self, day: Day) -> &[Tier] {
+    fn tiers_on(&self, day: Day) -> &[Tier] {
         let day = match self.terms.change_rule {
             ChangeRule::ByDays => day,
             ChangeRule::RateOfPostingDay => self.rate_date,
@@ -277,7 +277,7 @@ impl RoundingPeriod<'_> {
             let unit = units(unit);
             balance = balance / &unit * unit;
         }
-        let rates = self.rates(day);
+        let rates = self.tiers_on(day);
         let Some(reached) = rates.iter().rposition(|tier| balance > units(tier.above)) else {
             return Some(());
         };
@@ -319,7 +319,8 @@ impl RoundingPeriod<'_> {
     fn add_overdraft(&self, sums: &mut InterestTotals, day: Day, ticks: i64) -> Option<()> {
         let Some(overdraft) = self.terms.overdraft else { return Some(()) };
         let free = BigInt::from(overdraft.free.get());
-        let charged = (&free + self.flow.at(day) + self.earning) * &sums.one + &sums.compounded_overdraft;
+        let charged =
+            (&free + self.flow.balance_on(day) + self.earning) * &sums.one + &sums.compounded_overdraft;
         if charged.sign() == Sign::Minus {
             let charged = match self.terms.charged_overdraft {
                 ChargedOverdraft::BeyondFree => charged,
@@ -365,8 +366,11 @@ impl RoundingPeriod<'_> {
 pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks: i64) -> Option<i128> {
     let period = RoundingPeriod {
         terms,
-        scale: &InterestDenominator::of(rates(terms), terms.effective_day_count().ticks_per_year()),
-        flow: &BalanceTimeline::of([]),
+        scale: &InterestDenominator::from_rates(
+            all_annual_rates(terms),
+            terms.effective_day_count().ticks_per_year(),
+        ),
+        flow: &BalanceTimeline::from_movements([]),
         opened_on: on,
         from: on,
         to: on,
@@ -380,7 +384,7 @@ pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks
 }
 
 /// Returns the interest-bearing balance on a day.
-fn amount_on(balances: &[(Day, BigInt)], day: Day) -> BigInt {
+fn balance_on(balances: &[(Day, BigInt)], day: Day) -> BigInt {
     let passed = balances.partition_point(|(from, _)| *from <= day);
     passed
         .checked_sub(1)
@@ -389,7 +393,7 @@ fn amount_on(balances: &[(Day, BigInt)], day: Day) -> BigInt {
 }
 
 /// Iterates over all rates in the terms.
-pub(crate) fn rates(terms: &DepositTerms) -> impl Iterator<Item = AnnualRate> {
+pub(crate) fn all_annual_rates(terms: &DepositTerms) -> impl Iterator<Item = AnnualRate> {
     let tiers = terms.tiers.iter().chain(terms.changes.iter().flat_map(|change| &change.tiers));
     tiers.map(|tier| tier.annual_rate).chain(terms.overdraft.iter().map(|overdraft| overdraft.annual_rate))
 }

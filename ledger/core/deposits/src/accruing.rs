@@ -72,7 +72,7 @@ pub struct Accruing<'a> {
 
 impl Accruing<'_> {
     /// Returns the rates in effect on a day.
-    fn rates(&self, day: Day) -> &[Tier] {
+    fn tiers_on(&self, day: Day) -> &[Tier] {
         let effective = self.terms.changes.iter().rev().find(|change| change.on <= day);
         effective.map_or(&self.terms.tiers, |change| &change.tiers)
     }
@@ -93,7 +93,7 @@ impl Accruing<'_> {
             .is_some_and(|minimum| minimum.by == MinimumBy::Day && balance < signed(minimum.amount));
         let unit = self.terms.whole_units.map_or(1, signed).max(1);
         let balance = if is_below_minimum { 0 } else { balance - balance % unit };
-        let rates = self.rates(day);
+        let rates = self.tiers_on(day);
         let Some(reached) = rates.iter().rposition(|tier| balance > signed(tier.above)) else {
             return Shares::default();
         };
@@ -130,7 +130,7 @@ impl Accruing<'_> {
                 Some(interest) => to.add(interest),
                 None => to.add_big(BigInt::from(sum) * rate * ticks),
             };
-            for (sum, tier) in shares.tiers.iter().zip(self.rates(start)) {
+            for (sum, tier) in shares.tiers.iter().zip(self.tiers_on(start)) {
                 add(&mut accrued.on_credit, *sum, tier.annual_rate.parts());
             }
             if let Some(overdraft) = self.terms.overdraft {
@@ -173,7 +173,7 @@ impl Accruing<'_> {
 
     /// Returns whether two days have the same tier thresholds.
     pub fn has_same_tiers(&self, one: Day, other: Day) -> bool {
-        let thresholds = |day| self.rates(day).iter().map(|tier| tier.above);
+        let thresholds = |day| self.tiers_on(day).iter().map(|tier| tier.above);
         thresholds(one).eq(thresholds(other))
     }
 
@@ -215,22 +215,22 @@ mod tests {
     use crate::{AnnualRate, Overdraft, RateChange};
     use fen_terms::Money;
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
-    fn tier(above: u128, annual_rate: &str) -> Tier {
+    fn sample_tier(above: u128, annual_rate: &str) -> Tier {
         Tier { above: Money::new(above), annual_rate: AnnualRate::parse(annual_rate).unwrap() }
     }
 
     #[test]
     fn accrual_is_additive_over_accounts() {
         let terms = DepositTerms {
-            tiers: vec![tier(0, "1"), tier(100_000, "3.65")],
+            tiers: vec![sample_tier(0, "1"), sample_tier(100_000, "3.65")],
             tier_rule: TierRule::ByParts,
             changes: vec![RateChange {
-                on: day("2026-01-11"),
-                tiers: vec![tier(0, "2"), tier(100_000, "7.3")],
+                on: parse_day("2026-01-11"),
+                tiers: vec![sample_tier(0, "2"), sample_tier(100_000, "7.3")],
             }],
             overdraft: Some(Overdraft {
                 annual_rate: AnnualRate::parse("18.25").unwrap(),
@@ -239,7 +239,7 @@ mod tests {
             ..DepositTerms::simple(AnnualRate::ZERO)
         };
         let calculator = Accruing { terms: &terms };
-        let (from, to) = (day("2026-01-01"), day("2026-01-21"));
+        let (from, to) = (parse_day("2026-01-01"), parse_day("2026-01-21"));
         let (mut sum, mut one_by_one) = (Shares::default(), Accrued::default());
         for balance in [50_000, 1_100_000, -30_000, -5_000] {
             sum.add(&calculator.shares(balance, from), true);
@@ -256,14 +256,19 @@ mod tests {
     #[test]
     fn new_rate_preserves_past_accruals() {
         let terms = DepositTerms::simple(AnnualRate::parse("1").unwrap());
-        let change = |on: &str, above| RateChange { on: day(on), tiers: vec![tier(above, "2")] };
+        let change = |on: &str, above| RateChange { on: parse_day(on), tiers: vec![sample_tier(above, "2")] };
         let later = DepositTerms { changes: vec![change("2026-02-01", 0)], ..terms.clone() };
         let calculator = Accruing { terms: &terms };
-        assert!(calculator.is_unaffected_by(&later, day("2026-02-01")));
-        assert!(!calculator.is_unaffected_by(&later, day("2026-02-02")), "the change affects a past day");
-        assert!(!calculator.is_unaffected_by(&DepositTerms::simple(AnnualRate::ZERO), day("2026-02-01")));
+        assert!(calculator.is_unaffected_by(&later, parse_day("2026-02-01")));
+        assert!(
+            !calculator.is_unaffected_by(&later, parse_day("2026-02-02")),
+            "the change affects a past day"
+        );
+        assert!(
+            !calculator.is_unaffected_by(&DepositTerms::simple(AnnualRate::ZERO), parse_day("2026-02-01"))
+        );
         let moved = DepositTerms { changes: vec![change("2026-02-01", 5)], ..terms };
         let calculator = Accruing { terms: &moved };
-        assert!(!calculator.has_same_tiers(day("2026-01-31"), day("2026-02-01")));
+        assert!(!calculator.has_same_tiers(parse_day("2026-01-31"), parse_day("2026-02-01")));
     }
 }

@@ -108,35 +108,41 @@ impl fmt::Display for AnnualYield {
 mod tests {
     use super::*;
 
-    fn average(balance: i128, days: u32) -> AverageBalance {
+    fn constant_average_balance(balance: i128, days: u32) -> AverageBalance {
         AverageBalance { sum: balance * i128::from(days), days }
     }
 
-    fn compound(interest: i128, balance: i128, days: u32) -> String {
-        let result = AnnualYield::compound(interest, average(balance, days), days);
+    fn compound_yield_text(interest: i128, balance: i128, days: u32) -> String {
+        let result = AnnualYield::compound(interest, constant_average_balance(balance, days), days);
         result.map_or_else(|| "none".to_owned(), |result| result.to_string())
     }
 
     #[test]
     fn yields_of_regulation_dd() {
         // Appendix A: a year's interest on 1,000, 8,000 and 20,000.
-        assert_eq!(compound(5_390, 100_000, 365), "5.39");
-        assert_eq!(compound(45_229, 800_000, 365), "5.65");
-        assert_eq!(compound(118_361, 2_000_000, 365), "5.92");
+        assert_eq!(compound_yield_text(5_390, 100_000, 365), "5.39");
+        assert_eq!(compound_yield_text(45_229, 800_000, 365), "5.65");
+        assert_eq!(compound_yield_text(118_361, 2_000_000, 365), "5.92");
         // CU*BASE, "Calculating APYE": 3.36 on an average of 1,436.61 in 31 days.
-        assert_eq!(compound(336, 143_661, 31), "2.79");
+        assert_eq!(compound_yield_text(336, 143_661, 31), "2.79");
     }
 
     #[test]
     fn losses_and_edge_cases() {
-        assert_eq!(compound(-50, 10_000, 365), "-0.50");
-        assert_eq!(compound(0, 10_000, 90), "0.00");
-        assert_eq!(compound(-10_000, 10_000, 365), "none");
-        assert_eq!(compound(1, 0, 365), "none");
-        assert_eq!(compound(10_000, 10_000, 1), "none");
-        assert_eq!(compound(1, 20_000, 365), "0.01", "a half rounds up");
-        assert_eq!(compound(12_000, 100_000, 730), "5.83");
-        assert_eq!(AnnualYield::simple(12_000, average(100_000, 731), 730).unwrap().to_string(), "6.00");
-        assert_eq!(AnnualYield::simple(-50, average(10_000, 365), 365).unwrap().to_string(), "-0.50");
+        assert_eq!(compound_yield_text(-50, 10_000, 365), "-0.50");
+        assert_eq!(compound_yield_text(0, 10_000, 90), "0.00");
+        assert_eq!(compound_yield_text(-10_000, 10_000, 365), "none");
+        assert_eq!(compound_yield_text(1, 0, 365), "none");
+        assert_eq!(compound_yield_text(10_000, 10_000, 1), "none");
+        assert_eq!(compound_yield_text(1, 20_000, 365), "0.01", "a half rounds up");
+        assert_eq!(compound_yield_text(12_000, 100_000, 730), "5.83");
+        assert_eq!(
+            AnnualYield::simple(12_000, constant_average_balance(100_000, 731), 730).unwrap().to_string(),
+            "6.00"
+        );
+        assert_eq!(
+            AnnualYield::simple(-50, constant_average_balance(10_000, 365), 365).unwrap().to_string(),
+            "-0.50"
+        );
     }
 }

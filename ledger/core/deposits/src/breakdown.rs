@@ -5,7 +5,7 @@
 //! the interest also produces the lines.
 
 use crate::breakdown_line::{BreakdownLine, MILLION};
-use crate::interval::tax;
+use crate::interval::total_withholding_tax;
 use crate::rate::AnnualRate;
 use crate::settle::{EarlyWithdrawnAmount, each_period};
 use crate::status::DepositStatus;
@@ -83,7 +83,8 @@ pub fn breakdown_with_reversals(
         if let Some(current) = result.last_mut() {
             current.interest += interest;
             current.lines.extend(lines);
-            current.tax = tax(&deposit.terms, current.interest).ok_or(DepositStatus::AmountTooLarge)?;
+            current.tax = total_withholding_tax(&deposit.terms, current.interest)
+                .ok_or(DepositStatus::AmountTooLarge)?;
         }
         Ok(())
     })?;
@@ -111,22 +112,22 @@ mod tests {
     };
     use fen_terms::Money;
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
-    fn tier(above: u128, annual_rate: &str) -> Tier {
+    fn sample_tier(above: u128, annual_rate: &str) -> Tier {
         Tier { above: Money::new(above), annual_rate: AnnualRate::parse(annual_rate).unwrap() }
     }
 
-    fn deposit(terms: DepositTerms) -> Deposit {
-        let movement = |on, amount| Movement { on: day(on), amount, booked_on: None };
+    fn sample_deposit(terms: DepositTerms) -> Deposit {
+        let movement = |on, amount| Movement { on: parse_day(on), amount, booked_on: None };
         let movements = vec![
             movement("2026-01-05", 1_000_000),
             movement("2026-02-20", -1_200_000),
             movement("2026-03-02", 700_000),
         ];
-        let (opened_on, through) = (day("2026-01-05"), day("2026-07-01"));
+        let (opened_on, through) = (parse_day("2026-01-05"), parse_day("2026-07-01"));
         Deposit { opened_on, through, closed_on: None, movements, terms }
     }
 
@@ -134,7 +135,7 @@ mod tests {
     fn lines_add_up_to_what_is_posted() {
         let overdraft = Overdraft { annual_rate: AnnualRate::parse("12").unwrap(), free: Money::new(10_000) };
         let plain = DepositTerms {
-            tiers: vec![tier(0, "0.5"), tier(400_000, "1.5")],
+            tiers: vec![sample_tier(0, "0.5"), sample_tier(400_000, "1.5")],
             overdraft: Some(overdraft),
             posting: Posting { every: PostingEvery::Quarter, last_day: None, booked: None },
             ..DepositTerms::simple(AnnualRate::ZERO)
@@ -146,7 +147,7 @@ mod tests {
             DepositTerms { balance: BalanceRule::Average, ..plain.clone() },
             plain,
         ] {
-            let deposit = deposit(terms);
+            let deposit = sample_deposit(terms);
             let posted = interest(&deposit).unwrap();
             for each_day in [false, true] {
                 let result = breakdown(&deposit, each_day).unwrap().unwrap();
@@ -165,11 +166,11 @@ mod tests {
     #[test]
     fn each_part_of_a_balance_has_its_line() {
         let terms = DepositTerms {
-            tiers: vec![tier(0, "0.5"), tier(400_000, "1.5")],
+            tiers: vec![sample_tier(0, "0.5"), sample_tier(400_000, "1.5")],
             tier_rule: TierRule::ByParts,
             ..DepositTerms::simple(AnnualRate::ZERO)
         };
-        let result = breakdown(&deposit(terms), false).unwrap().unwrap();
+        let result = breakdown(&sample_deposit(terms), false).unwrap().unwrap();
         let lines: Vec<String> = result[0]
             .lines
             .iter()

@@ -132,7 +132,7 @@ fn thirty_day_number(day: Day) -> i64 {
 mod tests {
     use super::*;
 
-    fn ticks(count: &str, from: &str, to: &str) -> i64 {
+    fn year_fraction_ticks(count: &str, from: &str, to: &str) -> i64 {
         let day = |text| Day::parse(text).unwrap();
         Counting::from_name(count).unwrap().year_fraction_numerator(day(from), day(to), day(to), day(from))
     }
@@ -140,15 +140,15 @@ mod tests {
     #[test]
     fn months_have_thirty_days() {
         // geldmarie.at, "Zinsberechnung Sparbuch".
-        assert_eq!(ticks("30/360", "2025-10-08", "2025-12-31"), 82);
+        assert_eq!(year_fraction_ticks("30/360", "2025-10-08", "2025-12-31"), 82);
         // rhetos.de, "Kalender für Zinsrechnung", except for its treatment of the end of February.
-        assert_eq!(ticks("30/360", "2001-01-10", "2001-03-01"), 51);
-        assert_eq!(ticks("30/360", "2025-01-31", "2025-02-28"), 28);
-        assert_eq!(ticks("months", "2025-01-31", "2025-02-28"), 30);
-        assert_eq!(ticks("months", "2025-01-31", "2025-03-31"), 60);
-        assert_eq!(ticks("months", "2025-01-15", "2025-04-03"), 60 + 19);
-        assert_eq!(ticks("30a/360", "2025-01-15", "2025-01-31"), 16);
-        assert_eq!(ticks("30e/360", "2025-01-15", "2025-01-31"), 15);
+        assert_eq!(year_fraction_ticks("30/360", "2001-01-10", "2001-03-01"), 51);
+        assert_eq!(year_fraction_ticks("30/360", "2025-01-31", "2025-02-28"), 28);
+        assert_eq!(year_fraction_ticks("months", "2025-01-31", "2025-02-28"), 30);
+        assert_eq!(year_fraction_ticks("months", "2025-01-31", "2025-03-31"), 60);
+        assert_eq!(year_fraction_ticks("months", "2025-01-15", "2025-04-03"), 60 + 19);
+        assert_eq!(year_fraction_ticks("30a/360", "2025-01-15", "2025-01-31"), 16);
+        assert_eq!(year_fraction_ticks("30e/360", "2025-01-15", "2025-01-31"), 15);
     }
 
     #[test]
@@ -161,9 +161,12 @@ mod tests {
 
     #[test]
     fn actual_days_are_counted_in_their_years() {
-        assert_eq!(ticks("act/365", "2023-12-31", "2024-03-01"), 61);
-        assert_eq!(ticks("act/act", "2023-12-31", "2024-03-01"), 366 + 60 * 365);
-        assert_eq!(ticks("act/act", "2024-01-01", "2025-01-01"), i64::from(ACT_ACT_TICKS_PER_YEAR));
+        assert_eq!(year_fraction_ticks("act/365", "2023-12-31", "2024-03-01"), 61);
+        assert_eq!(year_fraction_ticks("act/act", "2023-12-31", "2024-03-01"), 366 + 60 * 365);
+        assert_eq!(
+            year_fraction_ticks("act/act", "2024-01-01", "2025-01-01"),
+            i64::from(ACT_ACT_TICKS_PER_YEAR)
+        );
     }
 
     #[test]

@@ -15,7 +15,7 @@ fn is_single_rate_daily_interest(terms: &DepositTerms) -> bool {
         && terms.minimum.is_none()
         && terms.whole_units.is_none()
         && terms.overdraft.is_none()
-        && terms.taxes().next().is_none()
+        && terms.withholding_taxes().next().is_none()
         && terms.introductory.is_none()
         && matches!(terms.compounding, Compounding::None | Compounding::WhenPosted)
         && terms.rounding.each == RoundedEach::Posting

@@ -37,7 +37,7 @@ pub(crate) struct NonEarningInterest {
 
 impl NonEarningInterest {
     /// Books interest, net of tax, on a day.
-    pub(crate) fn pay(&mut self, on: Day, net: i128) {
+    pub(crate) fn book_net_interest(&mut self, on: Day, net: i128) {
         self.booked.push((on, net));
         let same_day = self.last.take_if(|(booked_on, _)| *booked_on == on).map_or(0, |(_, sum)| sum);
         if let Some((_, before)) = self.last.replace((on, net + same_day)) {
@@ -51,7 +51,7 @@ impl NonEarningInterest {
     }
 
     /// Caps the remaining interest at the balance and excludes overdraft charges. Returns the capped amount.
-    pub(crate) fn cap_at(&mut self, balance: i128) -> i128 {
+    pub(crate) fn cap_at_balance(&mut self, balance: i128) -> i128 {
         let last = self.last.map_or(0, |(_, net)| net);
         let before = self.remaining();
         let remaining = before.clamp(0, balance.max(0));
@@ -110,7 +110,7 @@ pub(crate) enum HalfMonthBalance {
 
 impl BalanceTimeline {
     /// Builds the balances from movements. The limits on movements keep sums far below 128 bits.
-    pub(crate) fn of(movements: impl IntoIterator<Item = Movement>) -> BalanceTimeline {
+    pub(crate) fn from_movements(movements: impl IntoIterator<Item = Movement>) -> BalanceTimeline {
         let mut movements: Vec<(Day, i128)> =
             movements.into_iter().map(|movement| (movement.on, movement.amount)).collect();
         movements.sort_by_key(|(on, _)| *on);
@@ -136,7 +136,7 @@ impl BalanceTimeline {
         // movements.
         let ends =
             reversals.iter().map(|reversal| Movement { on: reversal.since(), amount: 0, booked_on: None });
-        let mut flow = Self::of(movements.iter().copied().chain(ends));
+        let mut flow = Self::from_movements(movements.iter().copied().chain(ends));
         let before = core::iter::once(0).chain(flow.steps.iter().map(|(_, balance)| *balance));
         let net_movements: Vec<i128> =
             before.zip(&flow.steps).map(|(before, (_, balance))| balance - before).collect();
@@ -152,7 +152,7 @@ impl BalanceTimeline {
     }
 
     /// Returns the net withdrawal on a step's day, ignoring payments that were reversed by the day `by`.
-    fn withdrawn(&self, index: usize, by: Day) -> i128 {
+    fn net_withdrawal_at(&self, index: usize, by: Day) -> i128 {
         let step = self.steps.get(index).zip(self.net_movements.get(index));
         let Some(((on, _), net_movements)) = step else { return 0 };
         let reversed = self.reversals.iter().filter(|reversal| reversal.since() <= by);
@@ -166,7 +166,7 @@ impl BalanceTimeline {
             if self.reversals.iter().any(|reversal| reversal.since() == on) {
                 *paid = self.recalculate_paid(paid, on);
             }
-            paid.withdraw_from_interest(on, self.withdrawn(paid.steps, on));
+            paid.withdraw_from_interest(on, self.net_withdrawal_at(paid.steps, on));
             if let Some((_, balance)) = self.steps.get_mut(paid.steps) {
                 *balance += paid.sum;
             }
@@ -181,11 +181,11 @@ impl BalanceTimeline {
         let mut booked = before.booked.iter().copied().peekable();
         for (index, (on, _)) in self.steps.iter().enumerate().take(before.steps) {
             while let Some((booked_on, net)) = booked.next_if(|(booked_on, _)| booked_on < on) {
-                paid.pay(booked_on, net);
+                paid.book_net_interest(booked_on, net);
             }
-            paid.withdraw_from_interest(*on, self.withdrawn(index, today));
+            paid.withdraw_from_interest(*on, self.net_withdrawal_at(index, today));
         }
-        booked.for_each(|(on, net)| paid.pay(on, net));
+        booked.for_each(|(on, net)| paid.book_net_interest(on, net));
         paid
     }
 
@@ -206,14 +206,14 @@ impl BalanceTimeline {
     }
 
     /// Returns the balance at the end of a day.
-    pub(crate) fn at(&self, day: Day) -> i128 {
+    pub(crate) fn balance_on(&self, day: Day) -> i128 {
         let passed = self.steps.partition_point(|(from, _)| *from <= day);
         passed.checked_sub(1).and_then(|index| self.steps.get(index)).map_or(0, |(_, balance)| *balance)
     }
 
     /// Returns the balances between two days, each with its start day.
-    pub(crate) fn between(&self, from: Day, to: Day) -> Vec<(Day, i128)> {
-        core::iter::once((from, self.at(from))).chain(self.changes_within(from, to)).collect()
+    pub(crate) fn balances_between(&self, from: Day, to: Day) -> Vec<(Day, i128)> {
+        core::iter::once((from, self.balance_on(from))).chain(self.changes_within(from, to)).collect()
     }
 
     /// Returns the balances that start strictly between two days, each with its start day.
@@ -222,13 +222,13 @@ impl BalanceTimeline {
     }
 
     /// Returns the lowest balance between two days.
-    fn lowest(&self, from: Day, to: Day) -> i128 {
-        self.between(from, to).into_iter().map(|(_, balance)| balance).min().unwrap_or(0)
+    fn lowest_balance_between(&self, from: Day, to: Day) -> i128 {
+        self.balances_between(from, to).into_iter().map(|(_, balance)| balance).min().unwrap_or(0)
     }
 
     /// Returns the balance before `from`, less all withdrawals from `from` up to but excluding `to`.
     fn opening_less_withdrawals(&self, from: Day, to: Day) -> i128 {
-        let steps = self.between(from.plus_days(-1).unwrap_or(from), to);
+        let steps = self.balances_between(from.plus_days(-1).unwrap_or(from), to);
         let withdrawals = steps
             .iter()
             .zip(steps.iter().skip(1))
@@ -239,7 +239,7 @@ impl BalanceTimeline {
 
     /// Returns the sum over all days of the balance plus `extra`. Negative days count as zero.
     pub(crate) fn balance_days(&self, from: Day, to: Day, extra: i128) -> BigInt {
-        let steps = self.between(from, to);
+        let steps = self.balances_between(from, to);
         let ends = steps.iter().skip(1).map(|(day, _)| *day).chain([to]);
         steps.iter().zip(ends).fold(BigInt::ZERO, |sum, ((day, balance), end)| {
             sum + BigInt::from(balance.saturating_add(extra).max(0)) * day.days_until(end)
@@ -247,7 +247,7 @@ impl BalanceTimeline {
     }
 
     /// Splits the balance into the first `amount` and the excess.
-    pub(crate) fn split(&self, amount: i128) -> (BalanceTimeline, BalanceTimeline) {
+    pub(crate) fn split_at_amount(&self, amount: i128) -> (BalanceTimeline, BalanceTimeline) {
         let part = |cut: &dyn Fn(i128) -> i128| BalanceTimeline {
             steps: self.steps.iter().map(|(day, balance)| (*day, cut(*balance))).collect(),
             net_movements: Vec::new(),
@@ -262,14 +262,16 @@ impl BalanceTimeline {
     /// zero.
     pub(crate) fn qualifying_balances(&self, rule: BalanceRule, from: Day, to: Day) -> Vec<(Day, i128)> {
         match rule {
-            BalanceRule::EndOfDay | BalanceRule::Average => self.between(from, to),
+            BalanceRule::EndOfDay | BalanceRule::Average => self.balances_between(from, to),
             BalanceRule::LowestFrom10th => qualifying_balances_by_window(from, to, &[1], |start, end| {
-                self.lowest(start.plus_days(9).unwrap_or(start), end)
+                self.lowest_balance_between(start.plus_days(9).unwrap_or(start), end)
             }),
             BalanceRule::HalfMonths => {
                 qualifying_balances_by_window(from, to, &[1, 16], |start, end| match self.half_month {
                     HalfMonthBalance::ByValueDate => self.opening_less_withdrawals(start, end),
-                    HalfMonthBalance::Lowest => self.lowest(start.plus_days(-1).unwrap_or(start), end),
+                    HalfMonthBalance::Lowest => {
+                        self.lowest_balance_between(start.plus_days(-1).unwrap_or(start), end)
+                    }
                 })
             }
         }

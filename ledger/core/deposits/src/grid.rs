@@ -72,7 +72,7 @@ pub(crate) fn first_of_month(day: Day) -> Day {
 
 impl PostingEvery {
     /// Returns the months per period, or `None` if the period is not measured in months.
-    pub(crate) const fn months(self) -> Option<u8> {
+    pub(crate) const fn months_per_period(self) -> Option<u8> {
         match self {
             Self::Month => Some(1),
             Self::Quarter => Some(3),

@@ -3,7 +3,7 @@
 use crate::annual::{AnnualYield, AverageBalance, DAYS_PER_YEAR};
 use crate::flow::BalanceTimeline;
 use crate::posting::{Posting, PostingKind};
-use crate::settle::{DepositPostings, WithdrawalSource, postings, separate_part_movement};
+use crate::settle::{DepositPostings, WithdrawalSource, calculate_postings, separate_part_movement};
 use crate::status::DepositStatus;
 use crate::terms::{Backdated, Compounding, Deposit, Movement, TakenBack};
 use fen_terms::Day;
@@ -47,7 +47,7 @@ pub fn interest_with_reversals(
     }
     let withdrawals = WithdrawalSource::InterestFirst(reversals);
     let DepositPostings { lines, withdrawn_interest: drawn, on_overdraft } = match deposit.terms.backdated {
-        Backdated::Rebook => postings(deposit, &deposit.movements, withdrawals)?,
+        Backdated::Rebook => calculate_postings(deposit, &deposit.movements, withdrawals)?,
         Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
     };
     let total_interest =
@@ -58,7 +58,7 @@ pub fn interest_with_reversals(
         all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
     // Withdrawn interest was never part of the principal.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
-    let flow = BalanceTimeline::of(all_movements.into_iter().chain(drawn));
+    let flow = BalanceTimeline::from_movements(all_movements.into_iter().chain(drawn));
     let annual_yield = annual_yield(deposit, &flow, total_interest - on_overdraft);
     Ok(Interest { postings: lines, total_interest, balance, annual_yield })
 }
@@ -93,7 +93,7 @@ fn ledger_postings(
     if let Cow::Owned(terms) = terms {
         return ledger_postings(&Deposit { terms, ..deposit.clone() }, withdrawals);
     }
-    Ok(postings(deposit, &deposit.movements, withdrawals)?.lines)
+    Ok(calculate_postings(deposit, &deposit.movements, withdrawals)?.lines)
 }
 
 fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
@@ -107,7 +107,7 @@ fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
 /// Same as [`interest()`].
 pub fn interest_on_principal_before_fifth(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check()?;
-    Ok(postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.lines)
+    Ok(calculate_postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.lines)
 }
 
 /// Returns the postings as they were made when due, plus a correction for the effect of each backdated entry.
@@ -115,7 +115,7 @@ fn postings_with_corrections(
     deposit: &Deposit,
     withdrawals: WithdrawalSource<'_>,
 ) -> Result<DepositPostings, DepositStatus> {
-    let postings = |movements: &[Movement]| postings(deposit, movements, withdrawals);
+    let postings = |movements: &[Movement]| calculate_postings(deposit, movements, withdrawals);
     let late_booking_day = |movement: &Movement| {
         movement.booked_on.filter(|day| *day > movement.on).map(|day| day.min(deposit.ends_on()))
     };
@@ -163,8 +163,8 @@ fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Op
     // Whole years count as years regardless of 29 February, unless the day count uses their actual days.
     let is_whole_years = odd_days == 0 && months % 12 == 0 && deposit.terms.day_count.has_exact_years();
     let days = if is_whole_years { years * DAYS_PER_YEAR } else { days };
-    let is_paid_out =
-        deposit.terms.compounding == Compounding::None && deposit.terms.posting.every.months().is_some();
+    let is_paid_out = deposit.terms.compounding == Compounding::None
+        && deposit.terms.posting.every.months_per_period().is_some();
     if is_paid_out && years > 0 {
         AnnualYield::simple(interest, balance, days)
     } else if let Some(periods) = periods_before_first_compounding(deposit, to) {
@@ -179,7 +179,8 @@ fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Op
 fn periods_before_first_compounding(deposit: &Deposit, to: Day) -> Option<u32> {
     let terms = &deposit.terms;
     let is_as_posted = terms.compounding == Compounding::WhenPosted;
-    let months = if is_as_posted { terms.posting.every.months() } else { terms.compounding.months() }?;
+    let months =
+        if is_as_posted { terms.posting.every.months_per_period() } else { terms.compounding.months() }?;
     let first_end = deposit.opened_on.plus_months(i32::from(months))?;
     (terms.term.is_none() && to < first_end).then_some(12 / u32::from(months))
 }

@@ -1,6 +1,6 @@
 //! Steps through a deposit's lifetime from one interest posting to the next.
 
-use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, rates};
+use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, all_annual_rates};
 use crate::flow::{BalanceTimeline, NonEarningInterest};
 use crate::grid::{MonthlyPeriodGrid, PeriodAnchor, first_of_month, week_end_after};
 use crate::rate::InterestDenominator;
@@ -48,24 +48,26 @@ pub(crate) struct IntervalResult {
 
 impl PostedInterestAndTax {
     /// Returns the net change to the balance.
-    pub(crate) fn net(&self) -> i128 {
+    pub(crate) fn net_amount(&self) -> i128 {
         self.earned.on_credit + self.earned.on_overdraft - self.tax
     }
 }
 
 impl DepositInterval<'_> {
     /// Returns all postings in date order.
-    pub(crate) fn postings(&self) -> Result<IntervalResult, DepositStatus> {
-        self.postings_with(&mut |_period, _posted| Ok(()))
+    pub(crate) fn calculate_postings(&self) -> Result<IntervalResult, DepositStatus> {
+        self.calculate_postings_with(&mut |_period, _posted| Ok(()))
     }
 
     /// Returns all postings, and passes each period with its posting to a callback.
-    pub(crate) fn postings_with(
+    pub(crate) fn calculate_postings_with(
         &self,
         on_period: PeriodCallback<'_>,
     ) -> Result<IntervalResult, DepositStatus> {
-        let scale =
-            InterestDenominator::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
+        let scale = InterestDenominator::from_rates(
+            all_annual_rates(self.terms),
+            self.terms.effective_day_count().ticks_per_year(),
+        );
         let mut posted = Vec::new();
         // Non-earning interest is withdrawn before interest-bearing funds.
         let has_idle_interest = self.terms.compounding == Compounding::None && self.flow.has_withdrawals();
@@ -84,10 +86,13 @@ impl DepositInterval<'_> {
             if has_idle_interest {
                 flow.to_mut().restore_withdrawn_interest(&mut paid, to);
             }
-            let period = self.period(&scale, &flow, (from, to), is_regular, earning)?;
+            let period = self.prepare_rounding_period(&scale, &flow, (from, to), is_regular, earning)?;
             let posting = self.calculate_posting(&period, is_regular)?;
             on_period(&period, &posting)?;
-            sum = sum.checked_add(posting.net()).filter(is_in_range).ok_or(DepositStatus::AmountTooLarge)?;
+            sum = sum
+                .checked_add(posting.net_amount())
+                .filter(is_in_range)
+                .ok_or(DepositStatus::AmountTooLarge)?;
             if self.compounds_within(from, to) {
                 earning = self.earning + sum;
             }
@@ -96,14 +101,14 @@ impl DepositInterval<'_> {
             let is_later = posting.on == to && to < self.until && self.terms.term.is_none();
             let last = if is_later { to } else { to.plus_days(-1).unwrap_or(to) };
             if has_idle_interest {
-                paid.pay(posting.on, posting.net());
+                paid.book_net_interest(posting.on, posting.net_amount());
                 flow.to_mut().restore_withdrawn_interest(&mut paid, last.plus_days(1).unwrap_or(last));
             }
-            let closing = flow.at(last);
+            let closing = flow.balance_on(last);
             if has_idle_interest {
                 let net_interest = self.earning + sum - paid.left_on_deposit();
                 if self.needs_cap(paid.remaining(), closing + net_interest) {
-                    earning = net_interest - paid.cap_at(closing + net_interest);
+                    earning = net_interest - paid.cap_at_balance(closing + net_interest);
                 }
             } else if self.terms.term.is_none() && !self.compounds_within(from, to) {
                 // Apply the same cap to interest that will compound later.
@@ -128,7 +133,7 @@ impl DepositInterval<'_> {
     }
 
     /// Prepares a period for calculation.
-    pub(crate) fn period<'p>(
+    pub(crate) fn prepare_rounding_period<'p>(
         &'p self,
         scale: &'p InterestDenominator,
         flow: &'p BalanceTimeline,
@@ -136,7 +141,7 @@ impl DepositInterval<'_> {
         is_regular: bool,
         earning: i128,
     ) -> Result<RoundingPeriod<'p>, DepositStatus> {
-        let compounded_on = self.compounded_on(from, to);
+        let compounded_on = self.compounding_dates(from, to);
         if compounded_on.len() > COMPOUNDINGS_MAX {
             return Err(DepositStatus::CompoundedTooOften);
         }
@@ -159,14 +164,15 @@ impl DepositInterval<'_> {
         period: &RoundingPeriod<'_>,
         is_regular: bool,
     ) -> Result<PostedInterestAndTax, DepositStatus> {
-        let earned = period.earned().ok_or(DepositStatus::AmountTooLarge)?;
-        let tax = tax(self.terms, earned.on_credit.max(0)).ok_or(DepositStatus::AmountTooLarge)?;
-        Ok(PostedInterestAndTax { on: self.booked_on(period.to, is_regular), earned, tax })
+        let earned = period.earned_interest().ok_or(DepositStatus::AmountTooLarge)?;
+        let tax = total_withholding_tax(self.terms, earned.on_credit.max(0))
+            .ok_or(DepositStatus::AmountTooLarge)?;
+        Ok(PostedInterestAndTax { on: self.booking_date(period.to, is_regular), earned, tax })
     }
 
     /// Returns the anchor for periods. Savings follow the calendar. Term deposits, and deposits that post
     /// only at the end, count from their opening date.
-    fn anchor(&self) -> PeriodAnchor {
+    fn period_anchor(&self) -> PeriodAnchor {
         let is_savings = self.terms.term.is_none() && self.terms.posting.every != PostingEvery::End;
         match self.terms.posting.last_day {
             Some(last_day) => PeriodAnchor::Calendar { last_day },
@@ -178,10 +184,10 @@ impl DepositInterval<'_> {
     }
 
     /// Returns the grid of periods of `months` months.
-    fn grid(&self, months: u8) -> MonthlyPeriodGrid {
+    fn period_grid(&self, months: u8) -> MonthlyPeriodGrid {
         MonthlyPeriodGrid {
             months,
-            anchor: self.anchor(),
+            anchor: self.period_anchor(),
             year_ends_in: self.terms.year_ends_in.unwrap_or(12),
         }
     }
@@ -192,23 +198,23 @@ impl DepositInterval<'_> {
         match self.terms.posting.every {
             PostingEvery::End => None,
             PostingEvery::Day => day.plus_days(1),
-            PostingEvery::Week => week_end_after(self.anchor(), day),
+            PostingEvery::Week => week_end_after(self.period_anchor(), day),
             every @ (PostingEvery::Month
             | PostingEvery::Quarter
             | PostingEvery::HalfYear
-            | PostingEvery::Year) => self.grid(every.months()?).end_after(day),
+            | PostingEvery::Year) => self.period_grid(every.months_per_period()?).end_after(day),
         }
     }
 
     /// Returns the compounding dates after `from`. The last one is always `to`.
-    fn compounded_on(&self, from: Day, to: Day) -> Vec<Day> {
+    fn compounding_dates(&self, from: Day, to: Day) -> Vec<Day> {
         let next = |day: Day| match self.terms.compounding {
             Compounding::None | Compounding::WhenPosted => None,
             Compounding::Daily => day.plus_days(1),
             compounding @ (Compounding::Monthly
             | Compounding::Quarterly
             | Compounding::HalfYearly
-            | Compounding::Yearly) => self.grid(compounding.months()?).end_after(day),
+            | Compounding::Yearly) => self.period_grid(compounding.months()?).end_after(day),
         };
         let within = core::iter::successors(next(from), |day| next(*day)).take_while(|day| *day < to);
         within.chain([to]).collect()
@@ -216,7 +222,7 @@ impl DepositInterval<'_> {
 
     /// Returns whether a period's posted interest earns interest from the end of the period.
     pub(crate) fn compounds_within(&self, from: Day, to: Day) -> bool {
-        self.compounds_at(to) || self.compounded_on(from, to).len() > 1
+        self.compounds_at(to) || self.compounding_dates(from, to).len() > 1
     }
 
     fn compounds_at(&self, end: Day) -> bool {
@@ -227,7 +233,7 @@ impl DepositInterval<'_> {
             | Compounding::Quarterly
             | Compounding::HalfYearly
             | Compounding::Yearly) => {
-                let grid = compounding.months().map(|months| self.grid(months));
+                let grid = compounding.months().map(|months| self.period_grid(months));
                 let before = end.plus_days(-1);
                 grid.zip(before).and_then(|(grid, before)| grid.end_after(before)) == Some(end)
             }
@@ -235,8 +241,8 @@ impl DepositInterval<'_> {
     }
 
     /// Returns the booking date of a period's interest. A final settlement is booked on the end date itself.
-    pub(crate) fn booked_on(&self, end: Day, is_regular: bool) -> Day {
-        let usual = match self.anchor() {
+    pub(crate) fn booking_date(&self, end: Day, is_regular: bool) -> Day {
+        let usual = match self.period_anchor() {
             PeriodAnchor::Opening(_) => Booked::NextDay,
             PeriodAnchor::Calendar { .. } => Booked::LastDay,
         };
@@ -254,7 +260,7 @@ pub(crate) fn is_in_range(sum: &i128) -> bool {
 }
 
 /// Returns the signed total of the taxes on interest, each rounded separately.
-pub(crate) fn tax(terms: &DepositTerms, interest: i128) -> Option<i128> {
+pub(crate) fn total_withholding_tax(terms: &DepositTerms, interest: i128) -> Option<i128> {
     let single_tax = |tax: &Withholding| {
         let (numerator, denominator) = (tax.percent.numerator(), tax.percent.denominator());
         tax.to.round_to_minor(
@@ -263,5 +269,5 @@ pub(crate) fn tax(terms: &DepositTerms, interest: i128) -> Option<i128> {
             &(BigUint::from(denominator) * 100_u8),
         )
     };
-    terms.taxes().try_fold(0_i128, |sum, tax| sum.checked_add(single_tax(tax)?))
+    terms.withholding_taxes().try_fold(0_i128, |sum, tax| sum.checked_add(single_tax(tax)?))
 }

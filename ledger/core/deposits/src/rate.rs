@@ -61,7 +61,10 @@ pub(crate) struct InterestDenominator {
 }
 
 impl InterestDenominator {
-    pub(crate) fn of(rates: impl Iterator<Item = AnnualRate>, ticks_per_year: u32) -> InterestDenominator {
+    pub(crate) fn from_rates(
+        rates: impl Iterator<Item = AnnualRate>,
+        ticks_per_year: u32,
+    ) -> InterestDenominator {
         let common = rates.fold(i128::from(RATE_UNITS_PER_PERCENT), |common, rate| gcd(common, rate.0.abs()));
         let denominator = BigInt::from(i128::from(RATE_UNITS_PER_PERCENT) / common) * 100 * ticks_per_year;
         InterestDenominator { common, denominator }

@@ -3,7 +3,7 @@
 //! **Invariant.** The periods together earn the same as [`interest()`](crate::interest()) calculates for the
 //! whole lifetime. Tested here.
 
-use crate::accrual::{EarnedPeriodInterest, rates};
+use crate::accrual::{EarnedPeriodInterest, all_annual_rates};
 use crate::fast_path;
 use crate::flow::{BalanceTimeline, HalfMonthBalance, NonEarningInterest};
 use crate::grid::first_of_month;
@@ -66,12 +66,12 @@ impl RunningDeposit<'_> {
 
     /// Returns the end of the period that starts on `from`, or `None` if interest is posted only at the end.
     pub fn end_after(&self, from: Day) -> Option<PeriodEnd> {
-        let flow = BalanceTimeline::of([]);
-        let interval = self.interval(&flow);
+        let flow = BalanceTimeline::from_movements([]);
+        let interval = self.open_ended_interval(&flow);
         let to = interval.posting_end_after(from)?;
         Some(PeriodEnd {
             to,
-            booked_on: interval.booked_on(to, true),
+            booked_on: interval.booking_date(to, true),
             compounds: interval.compounds_within(from, to),
         })
     }
@@ -129,18 +129,20 @@ impl RunningDeposit<'_> {
             HalfMonthBalance::ByValueDate
         };
         let flow = BalanceTimeline::from_balances(balances.iter().copied(), half_month);
-        let scale =
-            InterestDenominator::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
-        let interval = self.interval(&flow);
+        let scale = InterestDenominator::from_rates(
+            all_annual_rates(self.terms),
+            self.terms.effective_day_count().ticks_per_year(),
+        );
+        let interval = self.open_ended_interval(&flow);
         let posted = interval.calculate_posting(
-            &interval.period(&scale, &flow, (from, to), is_full_period, 0)?,
+            &interval.prepare_rounding_period(&scale, &flow, (from, to), is_full_period, 0)?,
             is_full_period,
         )?;
         let EarnedPeriodInterest { on_credit, on_overdraft } = posted.earned;
         Ok(EarnedInPeriod { on_credit, on_overdraft, tax: posted.tax })
     }
 
-    fn interval<'f>(&'f self, flow: &'f BalanceTimeline) -> DepositInterval<'f> {
+    fn open_ended_interval<'f>(&'f self, flow: &'f BalanceTimeline) -> DepositInterval<'f> {
         let Self { terms, opened_on, .. } = *self;
         let paid = NonEarningInterest::default();
         DepositInterval { terms, flow, from: opened_on, until: Day::MAX, earning: 0, settles: false, paid }

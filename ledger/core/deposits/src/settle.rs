@@ -3,7 +3,7 @@
 use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, simple_interest};
 use crate::count::Counting;
 use crate::flow::{BalanceTimeline, NonEarningInterest};
-use crate::interval::{DepositInterval, IntervalResult, PostedInterestAndTax, tax};
+use crate::interval::{DepositInterval, IntervalResult, PostedInterestAndTax, total_withholding_tax};
 use crate::posting::{Posting, PostingKind};
 use crate::rate::AnnualRate;
 use crate::status::DepositStatus;
@@ -29,10 +29,12 @@ pub(crate) enum WithdrawalSource<'a> {
 }
 
 impl WithdrawalSource<'_> {
-    fn flow(self, movements: &[Movement]) -> BalanceTimeline {
+    fn balance_timeline(self, movements: &[Movement]) -> BalanceTimeline {
         match self {
             Self::InterestFirst(reversals) => BalanceTimeline::with_withdrawals(movements, reversals),
-            Self::Principal | Self::PrincipalOnly => BalanceTimeline::of(movements.iter().copied()),
+            Self::Principal | Self::PrincipalOnly => {
+                BalanceTimeline::from_movements(movements.iter().copied())
+            }
         }
     }
 }
@@ -53,7 +55,7 @@ fn total_overdraft_interest(postings: &[PostedInterestAndTax]) -> i128 {
 }
 
 /// Returns the postings that result from these movements.
-pub(crate) fn postings(
+pub(crate) fn calculate_postings(
     deposit: &Deposit,
     movements: &[Movement],
     withdrawals: WithdrawalSource<'_>,
@@ -62,7 +64,7 @@ pub(crate) fn postings(
     // Early withdrawal terms may also apply to savings, which never mature.
     let no_maturity = deposit.terms.early.map(|_| Day::MAX);
     let Some(matures_on) = deposit.matures_on().or(no_maturity) else {
-        let flow = withdrawals.flow(movements);
+        let flow = withdrawals.balance_timeline(movements);
         let result = calculate_interval(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
         return Ok(DepositPostings {
             lines: posting_lines(&result.postings),
@@ -73,7 +75,7 @@ pub(crate) fn postings(
     let mut term = TermDepositCalculation::calculate(deposit, movements, matures_on, withdrawals)?;
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after_maturity(&deposit.terms, after);
-        let result = term.after_maturity(after, &terms, (matures_on, ends_on)).postings()?;
+        let result = term.after_maturity(after, &terms, (matures_on, ends_on)).calculate_postings()?;
         term.lines.extend(posting_lines(&result.postings));
         term.withdrawn_interest.extend(result.paid.withdrawn_interest);
     }
@@ -108,7 +110,8 @@ fn split_early_withdrawals(
 ) -> (Vec<Movement>, Vec<EarlyWithdrawal>) {
     let Some(early) = deposit.terms.early else { return (movements.to_vec(), Vec::new()) };
     let part = early.part.map(|part| i128::try_from(part.get()).unwrap_or(i128::MAX));
-    let mut containing_withdrawal = part.and_then(|part| withdrawal_with_part(deposit, part));
+    let mut containing_withdrawal =
+        part.and_then(|part| find_withdrawal_covering_early_amount(deposit, part));
     let mut early_withdrawals: Vec<EarlyWithdrawal> = Vec::new();
     let mut ordinary: Vec<Movement> = Vec::with_capacity(movements.len());
     for movement in movements {
@@ -161,7 +164,7 @@ fn split_early_withdrawals(
 /// Returns the withdrawal that contains the specified early part: the one on `closed_on`, or the first that
 /// is large enough if no date is given. Any excess over the part is penalty-free, like the 2,000 per month on
 /// a German savings book.
-fn withdrawal_with_part(deposit: &Deposit, part: i128) -> Option<Movement> {
+fn find_withdrawal_covering_early_amount(deposit: &Deposit, part: i128) -> Option<Movement> {
     let contains_part = |movement: &&Movement| {
         movement.amount <= part.saturating_neg() && deposit.closed_on.is_none_or(|day| day == movement.on)
     };
@@ -172,7 +175,7 @@ fn withdrawal_with_part(deposit: &Deposit, part: i128) -> Option<Movement> {
 pub(crate) fn separate_part_movement(deposit: &Deposit) -> Option<Movement> {
     let part = i128::try_from(deposit.terms.early?.part?.get()).unwrap_or(i128::MAX);
     let on = deposit.closed_on.unwrap_or(deposit.through);
-    let is_separate = withdrawal_with_part(deposit, part).is_none();
+    let is_separate = find_withdrawal_covering_early_amount(deposit, part).is_none();
     is_separate.then_some(Movement { on, amount: part.saturating_neg(), booked_on: None })
 }
 
@@ -183,10 +186,10 @@ fn calculate_interval(
     until: Day,
     settles: bool,
 ) -> Result<IntervalResult, DepositStatus> {
-    interval(terms, flow, (from, until), settles).postings()
+    build_interval(terms, flow, (from, until), settles).calculate_postings()
 }
 
-fn interval<'a>(
+fn build_interval<'a>(
     terms: &'a DepositTerms,
     flow: &'a BalanceTimeline,
     (from, until): (Day, Day),
@@ -270,19 +273,19 @@ impl<'a> TermDepositCalculation<'a> {
             deposit,
             until,
             settles: until == matures_on || is_fully_withdrawn || !keeps_earning,
-            flow: withdrawals.flow(&ordinary),
+            flow: withdrawals.balance_timeline(&ordinary),
             lines: Vec::new(),
             withdrawn_interest: Vec::new(),
             paid: NonEarningInterest::default(),
             on_overdraft: 0,
             stages: Vec::new(),
         };
-        term.mature(&early_withdrawals, withdrawals)?;
+        term.calculate_to_maturity(&early_withdrawals, withdrawals)?;
         Ok(term)
     }
 
     /// Calculates up to maturity, or to the end date if that comes first.
-    fn mature(
+    fn calculate_to_maturity(
         &mut self,
         early_withdrawals: &[EarlyWithdrawal],
         withdrawals: WithdrawalSource<'_>,
@@ -301,14 +304,15 @@ impl<'a> TermDepositCalculation<'a> {
             let posted =
                 planned.postings.iter().filter(|posted| posted.on >= since && posted.on < withdrawal.on);
             if withdraws_interest_first {
-                posted.clone().for_each(|posted| paid.pay(posted.on, posted.net()));
+                posted.clone().for_each(|posted| paid.book_net_interest(posted.on, posted.net_amount()));
             }
             self.lines.extend(iter_posting_lines(posted));
             let withdrawn_interest = withdrawal
                 .amount
                 .filter(|_| withdraws_interest_first)
                 .map_or(0, |amount| paid.withdraw_from_interest(withdrawal.on, amount));
-            let balance = self.flow.at(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
+            let balance =
+                self.flow.balance_on(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
             let mut amount = withdrawal.amount.map_or(balance, |amount| amount - withdrawn_interest);
             if amount > balance {
                 // Any amount beyond the principal is paid interest that has compounded.
@@ -330,13 +334,13 @@ impl<'a> TermDepositCalculation<'a> {
             }
             // A full withdrawal covers everything that was ever on deposit.
             let cut = if withdrawal.amount.is_some() { amount } else { i128::MAX };
-            let (part, rest) = self.flow.split(cut);
+            let (part, rest) = self.flow.split_at_amount(cut);
             let planned_rest = run_on(&rest, self.settles)?;
             let before = sum_before(&planned.postings, Some(withdrawal.on))
                 - sum_before(&planned_rest.postings, Some(withdrawal.on));
             let settled = settle_early(self.deposit, &part, withdrawal.on, amount, before)?;
             if withdraws_interest_first {
-                paid.pay(withdrawal.on, settled.iter().map(Posting::signed).sum());
+                paid.book_net_interest(withdrawal.on, settled.iter().map(Posting::signed).sum());
             }
             self.lines.extend(settled);
             planned = planned_rest;
@@ -346,7 +350,7 @@ impl<'a> TermDepositCalculation<'a> {
         }
         let rest = planned.postings.iter().filter(|posted| posted.on >= since);
         if withdraws_interest_first && !early_withdrawals.is_empty() {
-            rest.clone().for_each(|posted| paid.pay(posted.on, posted.net()));
+            rest.clone().for_each(|posted| paid.book_net_interest(posted.on, posted.net_amount()));
         }
         self.lines.extend(iter_posting_lines(rest));
         self.lines.sort_by_key(|line| line.on);
@@ -378,7 +382,7 @@ impl<'a> TermDepositCalculation<'a> {
                 paid.capitalised(),
             ),
         };
-        DepositInterval { earning, paid, ..interval(terms, &self.flow, days, true) }
+        DepositInterval { earning, paid, ..build_interval(terms, &self.flow, days, true) }
     }
 }
 
@@ -418,8 +422,8 @@ pub(crate) fn each_period(
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
     let Some(matures_on) = deposit.matures_on().or(deposit.terms.early.map(|_| Day::MAX)) else {
         let flow = BalanceTimeline::with_withdrawals(&deposit.movements, reversals);
-        interval(&deposit.terms, &flow, (opened_on, ends_on), true)
-            .postings_with(&mut |period, posted| visit(None, period, posted))?;
+        build_interval(&deposit.terms, &flow, (opened_on, ends_on), true)
+            .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
     let term = TermDepositCalculation::calculate(
@@ -429,7 +433,7 @@ pub(crate) fn each_period(
         WithdrawalSource::InterestFirst(&[]),
     )?;
     for TermStage { flow, days: (since, end), part } in &term.stages {
-        interval(&deposit.terms, flow, (opened_on, term.until), term.settles).postings_with(
+        build_interval(&deposit.terms, flow, (opened_on, term.until), term.settles).calculate_postings_with(
             &mut |period, posted| {
                 let is_in_stage = posted.on >= *since && end.is_none_or(|end| posted.on < end);
                 if is_in_stage { visit(None, period, posted) } else { Ok(()) }
@@ -437,14 +441,14 @@ pub(crate) fn each_period(
         )?;
         if let (Some(part), Some(early)) = (part, deposit.terms.early) {
             let terms = early_terms(&deposit.terms, early, (opened_on, part.on));
-            interval(&terms, &part.flow, (opened_on, part.on), true)
-                .postings_with(&mut |period, posted| visit(Some(part), period, posted))?;
+            build_interval(&terms, &part.flow, (opened_on, part.on), true)
+                .calculate_postings_with(&mut |period, posted| visit(Some(part), period, posted))?;
         }
     }
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after_maturity(&deposit.terms, after);
         term.after_maturity(after, &terms, (matures_on, ends_on))
-            .postings_with(&mut |period, posted| visit(None, period, posted))?;
+            .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
     }
     Ok(())
 }
@@ -461,7 +465,7 @@ fn settle_early(
     let terms = early_terms(&deposit.terms, early, (deposit.opened_on, on));
     let earned = sum_before(&calculate_interval(&terms, part, deposit.opened_on, on, true)?.postings, None);
     let difference = earned - before;
-    let tax = tax(&deposit.terms, difference).ok_or(DepositStatus::AmountTooLarge)?;
+    let tax = total_withholding_tax(&deposit.terms, difference).ok_or(DepositStatus::AmountTooLarge)?;
     let penalty = forfeited_interest(deposit, early, on, amount)?;
     let interest = Posting { on, what: PostingKind::Interest, amount: difference.max(0) };
     let clawback = Posting { on, what: PostingKind::TakenBack, amount: difference.min(0).saturating_neg() };

@@ -190,7 +190,9 @@ impl DepositTerms {
         if self.whole_units.is_some_and(Money::is_zero) {
             return Err(DepositStatus::WholeUnitMustNotBeZero);
         }
-        if self.taxes().any(|tax| tax.percent.exceeds_hundred()) || self.taxes().count() > TAXES_MAX {
+        if self.withholding_taxes().any(|tax| tax.percent.exceeds_hundred())
+            || self.withholding_taxes().count() > TAXES_MAX
+        {
             return Err(DepositStatus::WithholdingTooLarge);
         }
         if self.year_ends_in.is_some_and(|month| !(1..=12).contains(&month)) {

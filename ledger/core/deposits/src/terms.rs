@@ -401,7 +401,7 @@ impl DepositTerms {
     }
 
     /// Returns all taxes on interest.
-    pub(crate) fn taxes(&self) -> impl Iterator<Item = &Withholding> {
+    pub(crate) fn withholding_taxes(&self) -> impl Iterator<Item = &Withholding> {
         self.withholding.iter().chain(&self.further_taxes)
     }
 }

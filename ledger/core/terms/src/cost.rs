@@ -14,7 +14,7 @@ use crate::day::Day;
 use core::fmt;
 
 /// The value 1 in fixed point, with [`FRACTION_BITS`] fractional bits.
-const ONE: u128 = 1 << FRACTION_BITS;
+const FIXED_POINT_ONE: u128 = 1 << FRACTION_BITS;
 const FRACTION_BITS: u32 = 62;
 
 /// Payments are scaled so that their absolute sum fits in this many bits.
@@ -22,10 +22,10 @@ const SCALE_BITS: u32 = 60;
 
 /// The lower bound of the daily discount factor. It corresponds to an annual cost of about a million times
 /// the principal.
-const DISCOUNT_FACTOR_MIN: u128 = ONE / 10_000 * 9_627;
+const DISCOUNT_FACTOR_MIN: u128 = FIXED_POINT_ONE / 10_000 * 9_627;
 
 /// The interval width at which the bisection stops.
-const PRECISION: u128 = 1 << 10;
+const BISECTION_TOLERANCE: u128 = 1 << 10;
 
 const DAYS_PER_YEAR: u32 = 365;
 
@@ -58,13 +58,13 @@ impl AnnualCost {
             return None;
         }
         for (_, amount) in &mut payments {
-            *amount = scaled(*amount, turnover);
+            *amount = scale_amount(*amount, turnover);
         }
-        let (mut low, mut high) = (DISCOUNT_FACTOR_MIN, ONE);
+        let (mut low, mut high) = (DISCOUNT_FACTOR_MIN, FIXED_POINT_ONE);
         if present_value(&payments, low) >= 0 {
             return None;
         }
-        while high - low > PRECISION {
+        while high - low > BISECTION_TOLERANCE {
             let middle = low.midpoint(high);
             if present_value(&payments, middle) >= 0 {
                 high = middle;
@@ -73,9 +73,9 @@ impl AnnualCost {
             }
         }
         // `annual_discount` is the annual discount factor, and its reciprocal is the annual growth factor.
-        let annual_discount = power(high, DAYS_PER_YEAR);
-        let growth = (ONE * ONE / annual_discount).saturating_sub(ONE);
-        u64::try_from((growth * 10_000 + ONE / 2) / ONE).ok().map(Self)
+        let annual_discount = fixed_point_power(high, DAYS_PER_YEAR);
+        let growth = (FIXED_POINT_ONE * FIXED_POINT_ONE / annual_discount).saturating_sub(FIXED_POINT_ONE);
+        u64::try_from((growth * 10_000 + FIXED_POINT_ONE / 2) / FIXED_POINT_ONE).ok().map(Self)
     }
 }
 
@@ -87,7 +87,7 @@ impl fmt::Display for AnnualCost {
 }
 
 /// Scales an amount to the finest unit in which the sum of all amounts still fits.
-fn scaled(amount: i128, turnover: u128) -> i128 {
+fn scale_amount(amount: i128, turnover: u128) -> i128 {
     let bits = u128::BITS - turnover.leading_zeros();
     if bits > SCALE_BITS { amount >> (bits - SCALE_BITS) } else { amount << (SCALE_BITS - bits) }
 }
@@ -99,7 +99,7 @@ fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
     for (on, amount) in payments.iter().rev() {
         if let Some(later) = later {
             let days = u32::try_from(on.days_until(later)).unwrap_or(0);
-            sum = (sum * power(daily_discount, days).cast_signed()) >> FRACTION_BITS;
+            sum = (sum * fixed_point_power(daily_discount, days).cast_signed()) >> FRACTION_BITS;
         }
         sum += amount;
         later = Some(*on);
@@ -108,8 +108,8 @@ fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
 }
 
 /// Raises a fixed-point value of at most one to an integer power.
-fn power(mut base: u128, mut exponent: u32) -> u128 {
-    let mut result = ONE;
+fn fixed_point_power(mut base: u128, mut exponent: u32) -> u128 {
+    let mut result = FIXED_POINT_ONE;
     while exponent > 0 {
         if exponent % 2 == 1 {
             result = (result * base) >> FRACTION_BITS;
@@ -128,31 +128,41 @@ mod tests {
     use num_rational::BigRational;
     use proptest::prelude::*;
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
-    fn cost(payments: &[(&str, i128)]) -> Option<String> {
-        let payments: Vec<(Day, i128)> = payments.iter().map(|(on, amount)| (day(on), *amount)).collect();
+    fn annual_cost_text(payments: &[(&str, i128)]) -> Option<String> {
+        let payments: Vec<(Day, i128)> =
+            payments.iter().map(|(on, amount)| (parse_day(on), *amount)).collect();
         AnnualCost::of(&payments).map(|cost| cost.to_string())
     }
 
     #[test]
     fn cost_of_a_single_repayment() {
-        assert_eq!(cost(&[("2026-01-01", -100_000), ("2027-01-01", 112_000)]).unwrap(), "12.00");
-        assert_eq!(cost(&[("2026-01-01", -100_000), ("2028-01-01", 125_440)]).unwrap(), "12.00");
+        assert_eq!(annual_cost_text(&[("2026-01-01", -100_000), ("2027-01-01", 112_000)]).unwrap(), "12.00");
+        assert_eq!(annual_cost_text(&[("2026-01-01", -100_000), ("2028-01-01", 125_440)]).unwrap(), "12.00");
         // 1.2 to the power of 365 / 547.
-        assert_eq!(cost(&[("2026-01-01", -100_000), ("2027-07-02", 120_000)]).unwrap(), "12.94");
+        assert_eq!(annual_cost_text(&[("2026-01-01", -100_000), ("2027-07-02", 120_000)]).unwrap(), "12.94");
         // A fee withheld on the disbursement date counts as cost, and the order of the payments does not
         // matter.
         assert_eq!(
-            cost(&[("2027-01-01", 100_000), ("2026-01-01", -100_000), ("2026-01-01", 2_000)]).unwrap(),
+            annual_cost_text(&[("2027-01-01", 100_000), ("2026-01-01", -100_000), ("2026-01-01", 2_000)])
+                .unwrap(),
             "2.04"
         );
-        assert_eq!(cost(&[("2026-01-01", -5), ("2026-06-01", 5)]).unwrap(), "0.00");
-        assert_eq!(cost(&[("2026-01-01", -5), ("2026-06-01", 4)]), None, "less is repaid than was lent");
-        assert_eq!(cost(&[("2026-01-01", -1), ("2026-01-02", 5)]), None, "the cost exceeds the maximum");
-        assert_eq!(cost(&[]), None);
+        assert_eq!(annual_cost_text(&[("2026-01-01", -5), ("2026-06-01", 5)]).unwrap(), "0.00");
+        assert_eq!(
+            annual_cost_text(&[("2026-01-01", -5), ("2026-06-01", 4)]),
+            None,
+            "less is repaid than was lent"
+        );
+        assert_eq!(
+            annual_cost_text(&[("2026-01-01", -1), ("2026-01-02", 5)]),
+            None,
+            "the cost exceeds the maximum"
+        );
+        assert_eq!(annual_cost_text(&[]), None);
     }
 
     proptest! {
@@ -164,7 +174,7 @@ mod tests {
             repaid_percent in 100_i128..250,
         ) {
             let total_shares: i128 = shares.iter().sum();
-            let start = day("2026-01-01");
+            let start = parse_day("2026-01-01");
             let mut payments = vec![(start, -lent)];
             for (years, share) in (1_i64..).zip(&shares) {
                 payments.push((start.plus_days(365 * years).unwrap(), lent * repaid_percent * share / (100 * total_shares) + 1));
@@ -197,7 +207,7 @@ mod tests {
             interest: crate::InterestMethod::Declining,
             accrual: crate::Accrual::PerPeriod,
             day_count: crate::DayCount::Thirty360,
-            disbursed_on: day("2026-01-31"),
+            disbursed_on: parse_day("2026-01-31"),
             rounding: crate::Rounding::BANKERS,
             down_payment: None,
             flat_base: crate::FlatBase::Financed,

@@ -16,37 +16,37 @@ impl Currency {
 
     /// Returns the successor of a currency that is no longer legal tender, such as the euro for the lev.
     pub fn replaced_by(self) -> Option<Currency> {
-        let (_, new) = REPLACED.iter().find(|(old, _)| *old == self.code())?;
+        let (_, new) = REPLACED_CURRENCIES.iter().find(|(old, _)| *old == self.code())?;
         Self::from_code(new)
     }
 
     /// Returns the currency with a three-letter code such as `CNY`, or `None` if it is unknown.
     pub fn from_code(code: &str) -> Option<Currency> {
-        let position = TABLE.binary_search_by(|row| row.0.cmp(code)).ok()?;
+        let position = CURRENCY_TABLE.binary_search_by(|row| row.0.cmp(code)).ok()?;
         Some(Currency { index: u8::try_from(position).ok()? })
     }
 
     /// Returns the currency with a number such as 156, or `None` if it is unknown.
     pub fn from_number(number: u32) -> Option<Currency> {
-        let position = TABLE.iter().position(|row| u32::from(row.1) == number)?;
+        let position = CURRENCY_TABLE.iter().position(|row| u32::from(row.1) == number)?;
         Some(Currency { index: u8::try_from(position).ok()? })
     }
 
-    fn row(self) -> (&'static str, u16, u8) {
-        TABLE[usize::from(self.index)]
+    fn table_row(self) -> (&'static str, u16, u8) {
+        CURRENCY_TABLE[usize::from(self.index)]
     }
 
     /// Returns the three-letter code.
     pub fn code(self) -> &'static str {
-        self.row().0
+        self.table_row().0
     }
     /// Returns the numeric code, which is also the ledger of the accounts in this currency.
     pub fn number(self) -> u32 {
-        u32::from(self.row().1)
+        u32::from(self.table_row().1)
     }
     /// Returns the number of decimals of the minor unit: two for the yuan (fen), none for the yen.
     pub fn decimals(self) -> u8 {
-        self.row().2
+        self.table_row().2
     }
 }
 
@@ -63,11 +63,11 @@ impl fmt::Debug for Currency {
 }
 
 /// Replaced currencies and their successors.
-const REPLACED: &[(&str, &str)] = &[("BGN", "EUR")];
+const REPLACED_CURRENCIES: &[(&str, &str)] = &[("BGN", "EUR")];
 
 /// Code, number, decimals; sorted by code.
 #[rustfmt::skip]
-const TABLE: &[(&str, u16, u8)] = &[
+const CURRENCY_TABLE: &[(&str, u16, u8)] = &[
     ("AED", 784, 2), ("AFN", 971, 2), ("ALL", 8, 2), ("AMD", 51, 2), ("AOA", 973, 2), ("ARS", 32, 2),
     ("AUD", 36, 2), ("AWG", 533, 2), ("AZN", 944, 2), ("BAM", 977, 2), ("BBD", 52, 2), ("BDT", 50, 2),
     ("BGN", 975, 2), ("BHD", 48, 3), ("BIF", 108, 0), ("BMD", 60, 2), ("BND", 96, 2), ("BOB", 68, 2),
@@ -107,16 +107,16 @@ mod tests {
 
     #[test]
     fn table_is_sorted_and_numbers_are_unique() {
-        assert!(TABLE.is_sorted_by(|a, b| a.0 < b.0));
-        let mut numbers: Vec<u16> = TABLE.iter().map(|row| row.1).collect();
+        assert!(CURRENCY_TABLE.is_sorted_by(|a, b| a.0 < b.0));
+        let mut numbers: Vec<u16> = CURRENCY_TABLE.iter().map(|row| row.1).collect();
         numbers.sort_unstable();
         assert!(numbers.is_sorted_by(|a, b| a < b));
-        assert!(TABLE.len() <= 256);
+        assert!(CURRENCY_TABLE.len() <= 256);
     }
 
     #[test]
     fn lookup_by_code_and_number() {
-        for row in TABLE {
+        for row in CURRENCY_TABLE {
             let currency = Currency::from_code(row.0).unwrap();
             assert_eq!(Currency::from_number(u32::from(row.1)), Some(currency));
             assert_eq!((currency.code(), currency.decimals()), (row.0, row.2));
@@ -137,7 +137,7 @@ mod tests {
         let [lev, euro] = ["BGN", "EUR"].map(|code| Currency::from_code(code).unwrap());
         assert_eq!((lev.replaced_by(), euro.replaced_by()), (Some(euro), None));
         assert_eq!(Currency::from_number(975), Some(lev));
-        for (old, new) in REPLACED {
+        for (old, new) in REPLACED_CURRENCIES {
             assert!(Currency::from_code(old).is_some() && Currency::from_code(new).is_some());
         }
     }

@@ -102,7 +102,7 @@ impl Day {
         let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
         let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
         let year = year_of_era + era * 400 + i64::from(month <= 2);
-        (narrow(year), narrow(month).unsigned_abs(), narrow(day).unsigned_abs())
+        (narrow_to_i32(year), narrow_to_i32(month).unsigned_abs(), narrow_to_i32(day).unsigned_abs())
     }
 
     /// Returns the day of the week.
@@ -138,7 +138,7 @@ impl Day {
         let (year, month, day) = self.ymd();
         let index = i64::from(year) * 12 + i64::from(month) - 1 + i64::from(months);
         let later_year = i32::try_from(index.div_euclid(12)).ok()?;
-        let later_month = narrow(index.rem_euclid(12)).unsigned_abs() + 1;
+        let later_month = narrow_to_i32(index.rem_euclid(12)).unsigned_abs() + 1;
         if !(1900..=2200).contains(&later_year) {
             return None;
         }
@@ -201,7 +201,7 @@ impl DueDays {
     /// Returns the due dates after `anchor`.
     pub fn after(anchor: Day, period: Period) -> DueDays {
         let (year, month, day) = anchor.ymd();
-        let month = year * 12 + narrow(i64::from(month)) - 1;
+        let month = year * 12 + narrow_to_i32(i64::from(month)) - 1;
         DueDays { anchor, period, count: 0, month, day }
     }
 }
@@ -227,7 +227,7 @@ impl Iterator for DueDays {
 }
 
 /// Narrows a calendar value, which the range of [`Day`] keeps well within an `i32`.
-fn narrow(value: i64) -> i32 {
+fn narrow_to_i32(value: i64) -> i32 {
     i32::try_from(value).unwrap_or(i32::MAX)
 }
 
@@ -268,7 +268,7 @@ impl fmt::Debug for Day {
 mod tests {
     use super::*;
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
@@ -321,14 +321,14 @@ mod tests {
 
     #[test]
     fn months_clamp_to_the_month_end_from_the_anchor() {
-        let anchor = day("2024-01-31");
+        let anchor = parse_day("2024-01-31");
         let monthly = Period { unit: PeriodUnit::Month, every: 1 };
         let due: Vec<String> =
             (1..=5).map(|count| anchor.plus_periods(monthly, count).unwrap().to_string()).collect();
         assert_eq!(due, ["2024-02-29", "2024-03-31", "2024-04-30", "2024-05-31", "2024-06-30"]);
-        assert_eq!(day("2023-12-31").plus_months(-10).unwrap(), day("2023-02-28"));
+        assert_eq!(parse_day("2023-12-31").plus_months(-10).unwrap(), parse_day("2023-02-28"));
         let fortnight = Period { unit: PeriodUnit::Week, every: 2 };
-        assert_eq!(anchor.plus_periods(fortnight, 2).unwrap(), day("2024-02-28"));
+        assert_eq!(anchor.plus_periods(fortnight, 2).unwrap(), parse_day("2024-02-28"));
     }
 
     #[test]
@@ -338,9 +338,9 @@ mod tests {
                 [("2023-12-31", 1), ("2024-02-29", 5), ("2199-01-30", 13), ("1900-01-01", 700)]
             {
                 let period = Period { unit: *unit, every };
-                let mut due_days = DueDays::after(day(anchor), period);
+                let mut due_days = DueDays::after(parse_day(anchor), period);
                 for count in 1..200 {
-                    let due = day(anchor).plus_periods(period, count);
+                    let due = parse_day(anchor).plus_periods(period, count);
                     assert_eq!(due_days.next(), due);
                     if due.is_none() {
                         break;
@@ -352,9 +352,9 @@ mod tests {
 
     #[test]
     fn weekdays() {
-        assert_eq!(day("1970-01-01").weekday(), Weekday::Thursday);
-        assert_eq!(day("2026-11-23").weekday(), Weekday::Monday);
-        assert_eq!(day("1900-01-01").weekday(), Weekday::Monday);
-        assert_eq!(day("2000-02-29").weekday(), Weekday::Tuesday);
+        assert_eq!(parse_day("1970-01-01").weekday(), Weekday::Thursday);
+        assert_eq!(parse_day("2026-11-23").weekday(), Weekday::Monday);
+        assert_eq!(parse_day("1900-01-01").weekday(), Weekday::Monday);
+        assert_eq!(parse_day("2000-02-29").weekday(), Weekday::Tuesday);
     }
 }

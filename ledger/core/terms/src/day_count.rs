@@ -196,43 +196,46 @@ pub(crate) fn thirty_day_months(from: Day, to: Day) -> Share {
 mod tests {
     use super::*;
 
-    fn fraction(count: DayCount, from: &str, to: &str) -> (u64, u64) {
+    fn year_fraction_parts(count: DayCount, from: &str, to: &str) -> (u64, u64) {
         let share = count.year_fraction(Day::parse(from).unwrap(), Day::parse(to).unwrap());
         (share.numerator, share.denominator)
     }
 
     #[test]
     fn actual_counts() {
-        assert_eq!(fraction(DayCount::Actual365, "2024-01-01", "2024-02-01"), (31, 365));
-        assert_eq!(fraction(DayCount::Actual360, "2023-12-15", "2024-03-15"), (91, 360));
-        assert_eq!(fraction(DayCount::Actual364, "2024-02-28", "2024-03-06"), (7, 364));
-        assert_eq!(fraction(DayCount::Actual365, "2024-02-01", "2024-01-01"), (0, 365));
+        assert_eq!(year_fraction_parts(DayCount::Actual365, "2024-01-01", "2024-02-01"), (31, 365));
+        assert_eq!(year_fraction_parts(DayCount::Actual360, "2023-12-15", "2024-03-15"), (91, 360));
+        assert_eq!(year_fraction_parts(DayCount::Actual364, "2024-02-28", "2024-03-06"), (7, 364));
+        assert_eq!(year_fraction_parts(DayCount::Actual365, "2024-02-01", "2024-01-01"), (0, 365));
     }
 
     #[test]
     fn act_act_splits_at_the_first_of_january() {
-        assert_eq!(fraction(DayCount::ActualActual, "2023-06-01", "2023-07-01"), (30, 365));
-        assert_eq!(fraction(DayCount::ActualActual, "2024-06-01", "2024-07-01"), (30, 366));
+        assert_eq!(year_fraction_parts(DayCount::ActualActual, "2023-06-01", "2023-07-01"), (30, 365));
+        assert_eq!(year_fraction_parts(DayCount::ActualActual, "2024-06-01", "2024-07-01"), (30, 366));
         // 12 December to 12 January: 20 days of 2023, 11 of 2024.
         assert_eq!(
-            fraction(DayCount::ActualActual, "2023-12-12", "2024-01-12"),
+            year_fraction_parts(DayCount::ActualActual, "2023-12-12", "2024-01-12"),
             (20 * 366 + 11 * 365, 365 * 366)
         );
         // 31 December is still a day of the old year.
-        assert_eq!(fraction(DayCount::ActualActual, "2023-12-31", "2024-01-01"), (1, 365));
-        assert_eq!(fraction(DayCount::ActualActual, "2024-01-01", "2025-01-01"), (366, 366));
-        assert_eq!(fraction(DayCount::ActualActual, "2200-12-01", "2200-12-31"), (30, 365));
+        assert_eq!(year_fraction_parts(DayCount::ActualActual, "2023-12-31", "2024-01-01"), (1, 365));
+        assert_eq!(year_fraction_parts(DayCount::ActualActual, "2024-01-01", "2025-01-01"), (366, 366));
+        assert_eq!(year_fraction_parts(DayCount::ActualActual, "2200-12-01", "2200-12-31"), (30, 365));
     }
 
     #[test]
     fn full_month_counts_thirty_and_partial_month_pro_rata() {
-        assert_eq!(fraction(DayCount::Thirty360, "2024-01-01", "2024-02-01"), (30, 360));
-        assert_eq!(fraction(DayCount::Thirty365, "2024-02-01", "2024-03-01"), (30, 365));
-        assert_eq!(fraction(DayCount::Thirty360, "2023-01-31", "2023-02-28"), (30, 360));
-        assert_eq!(fraction(DayCount::Thirty360, "2023-01-31", "2023-03-31"), (60, 360));
-        assert_eq!(fraction(DayCount::Thirty360, "2024-01-08", "2024-02-01"), (24 * 30, 31 * 360));
-        assert_eq!(fraction(DayCount::Thirty360, "2024-01-01", "2024-02-15"), (30 * 29 + 14 * 30, 29 * 360));
-        assert_eq!(fraction(DayCount::Thirty360, "2024-01-01", "2024-01-01"), (0, 360));
+        assert_eq!(year_fraction_parts(DayCount::Thirty360, "2024-01-01", "2024-02-01"), (30, 360));
+        assert_eq!(year_fraction_parts(DayCount::Thirty365, "2024-02-01", "2024-03-01"), (30, 365));
+        assert_eq!(year_fraction_parts(DayCount::Thirty360, "2023-01-31", "2023-02-28"), (30, 360));
+        assert_eq!(year_fraction_parts(DayCount::Thirty360, "2023-01-31", "2023-03-31"), (60, 360));
+        assert_eq!(year_fraction_parts(DayCount::Thirty360, "2024-01-08", "2024-02-01"), (24 * 30, 31 * 360));
+        assert_eq!(
+            year_fraction_parts(DayCount::Thirty360, "2024-01-01", "2024-02-15"),
+            (30 * 29 + 14 * 30, 29 * 360)
+        );
+        assert_eq!(year_fraction_parts(DayCount::Thirty360, "2024-01-01", "2024-01-01"), (0, 360));
     }
 
     #[test]
@@ -249,10 +252,10 @@ mod tests {
             ("2008-02-28", "2008-08-31", 183, 182),
             ("2026-01-01", "2026-02-15", 44, 44),
         ] {
-            assert_eq!(fraction(BondBasis, from, to), (bond, 360), "{from} {to}");
-            assert_eq!(fraction(EurobondBasis, from, to), (eurobond, 360), "{from} {to}");
+            assert_eq!(year_fraction_parts(BondBasis, from, to), (bond, 360), "{from} {to}");
+            assert_eq!(year_fraction_parts(EurobondBasis, from, to), (eurobond, 360), "{from} {to}");
         }
-        assert_eq!(fraction(BondBasis, "2026-01-31", "2026-02-28"), (30, 360), "a whole month");
+        assert_eq!(year_fraction_parts(BondBasis, "2026-01-31", "2026-02-28"), (30, 360), "a whole month");
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub(crate) struct ScheduledDraw {
 
 impl ScheduledDraw {
     /// Returns the amount left after the down payment, which accrues interest.
-    pub(crate) fn financed(&self) -> Money {
+    pub(crate) fn financed_amount(&self) -> Money {
         self.drawn.saturating_sub(self.down_payment)
     }
 }

@@ -88,10 +88,10 @@ impl Accruing {
                     PeriodUnit::Week => Share { numerator: every, denominator: 52 },
                     PeriodUnit::Month => Share { numerator: every, denominator: 12 },
                 };
-                (multiply(year, part), self.day_count.year_days())
+                (multiply_fractions(year, part), self.day_count.year_days())
             }
             (Accrual::PerPeriod, None) | (Accrual::Daily, Some(_) | None) => {
-                self.by_days(span, from, to, part)
+                self.year_fraction_by_days(span, from, to, part)
             }
         };
         let days = match self.rate.basis {
@@ -106,10 +106,10 @@ impl Accruing {
     }
 
     /// Returns the year fraction under the day count, and the days per year that apply to a daily rate.
-    fn by_days(&self, span: &Span, from: Day, to: Day, part: Share) -> (Share, u64) {
+    fn year_fraction_by_days(&self, span: &Span, from: Day, to: Day, part: Share) -> (Share, u64) {
         let year_days = self.day_count.year_days();
         let days = if self.day_count.counts_months() {
-            multiply(self.day_count.days_of_months(span.from, span.due, span.thirty_days), part)
+            multiply_fractions(self.day_count.days_of_months(span.from, span.due, span.thirty_days), part)
         } else {
             Share { numerator: actual_days(from, to), denominator: 1 }
         };
@@ -133,7 +133,7 @@ impl Accruing {
 
 /// Multiplies two fractions. Three hundred years have fewer than 2^17 days, so neither numerator nor
 /// denominator exceeds 2^60.
-fn multiply(a: Share, b: Share) -> Share {
+fn multiply_fractions(a: Share, b: Share) -> Share {
     Share { numerator: a.numerator * b.numerator, denominator: a.denominator * b.denominator }
 }
 

@@ -18,12 +18,12 @@ use num_rational::BigRational;
 /// the factors of the later periods. It is solved exactly and rounded once. Returns `None` on overflow of 128
 /// bits.
 pub fn level(owed: &BigRational, later: &[Factor], rounding: &Rounding) -> Option<Money> {
-    let common = CommonDenominator::of(later.iter().copied());
+    let common = CommonDenominator::from_factors(later.iter().copied());
     let later = later.iter().map(|factor| common.numerator(*factor));
     let numerators: Vec<BigUint> = core::iter::once(BigUint::ZERO).chain(later).collect();
-    let levels = Levels::new(&numerators, &common.denominator);
+    let levels = LevelInstalmentWeights::new(&numerators, &common.denominator);
     let scaled_balance = owed.numer().magnitude() * &common.denominator;
-    let ExactFraction { numerator, denominator } = levels.repaying(0, &scaled_balance)?;
+    let ExactFraction { numerator, denominator } = levels.instalment_to_repay(0, &scaled_balance)?;
     rounding.mode.divide_any(
         &numerator,
         &(denominator * owed.denom().magnitude()),
@@ -39,7 +39,7 @@ pub(crate) struct CommonDenominator {
 
 impl CommonDenominator {
     /// Returns the least common denominator of the factors.
-    pub(crate) fn of(factors: impl Iterator<Item = Factor>) -> CommonDenominator {
+    pub(crate) fn from_factors(factors: impl Iterator<Item = Factor>) -> CommonDenominator {
         let mut denominator = BigUint::from(1_u8);
         for factor in factors {
             // The remainder of a division by a 128-bit number fits in 128 bits.
@@ -56,7 +56,7 @@ impl CommonDenominator {
 }
 
 /// The multiplier and divisor of each period's level instalment, calculated backwards from the last period.
-pub(crate) struct Levels {
+pub(crate) struct LevelInstalmentWeights {
     /// The multiplier and divisor of the level instalment from each period k on. With each period's factor
     /// written as g / d (see the module documentation), the multiplier is the product of (d + g) over the
     /// periods after k, and the divisor is d times the weighted sum of such products from k on.
@@ -69,9 +69,9 @@ pub(crate) struct ExactFraction {
     pub(crate) denominator: BigUint,
 }
 
-impl Levels {
+impl LevelInstalmentWeights {
     /// Precomputes the weights of all periods from their factors' numerators over `denominator`.
-    pub(crate) fn new(numerators: &[BigUint], denominator: &BigUint) -> Levels {
+    pub(crate) fn new(numerators: &[BigUint], denominator: &BigUint) -> LevelInstalmentWeights {
         let mut product = BigUint::from(1_u8);
         let mut sum = BigUint::ZERO;
         let mut weights = Vec::with_capacity(numerators.len());
@@ -81,13 +81,13 @@ impl Levels {
             product *= denominator + numerator;
         }
         weights.reverse();
-        Levels { weights }
+        LevelInstalmentWeights { weights }
     }
 
     /// Returns the level instalment, from period `index` on, that repays `owed`: the balance at the end of
     /// that period, including interest, as a numerator over the common denominator. Returns `None` past the
     /// last period.
-    pub(crate) fn repaying(&self, index: usize, owed: &BigUint) -> Option<ExactFraction> {
+    pub(crate) fn instalment_to_repay(&self, index: usize, owed: &BigUint) -> Option<ExactFraction> {
         let (product, sum) = self.weights.get(index)?;
         Some(ExactFraction { numerator: owed * product, denominator: sum.clone() })
     }
@@ -101,20 +101,20 @@ mod tests {
     fn level_instalment_repays_the_balance() {
         // 100 at 10 % and 20 %: A = 110 x 1.2 / (1.2 + 1) = 60.
         let factors = [Factor::new(1, 10).unwrap(), Factor::new(1, 5).unwrap()];
-        let common = CommonDenominator::of(factors.into_iter());
+        let common = CommonDenominator::from_factors(factors.into_iter());
         assert_eq!(common.denominator, BigUint::from(10_u8));
         let numerators = factors.map(|factor| common.numerator(factor));
-        let levels = Levels::new(&numerators, &common.denominator);
+        let levels = LevelInstalmentWeights::new(&numerators, &common.denominator);
         let owed = BigUint::from(100_u8) * (&common.denominator + &numerators[0]);
-        let level = levels.repaying(0, &owed).unwrap();
+        let level = levels.instalment_to_repay(0, &owed).unwrap();
         assert_eq!(level.numerator, level.denominator * 60_u8);
-        assert!(levels.repaying(2, &owed).is_none());
+        assert!(levels.instalment_to_repay(2, &owed).is_none());
     }
 
     #[test]
     fn common_denominator_is_the_least() {
         let factors = [(37, 12_000), (1, 365), (1, 366), (0, 1)].map(|(n, d)| Factor::new(n, d).unwrap());
-        let common = CommonDenominator::of(factors.into_iter());
+        let common = CommonDenominator::from_factors(factors.into_iter());
         assert_eq!(common.denominator, BigUint::from(12_000_u64 * 73 * 61));
         assert_eq!(common.numerator(factors[0]), BigUint::from(37_u64 * 73 * 61));
     }

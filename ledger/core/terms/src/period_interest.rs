@@ -7,7 +7,7 @@
 
 use crate::draws::ScheduledDraw;
 use crate::factor::Factor;
-use crate::level::{CommonDenominator, ExactFraction, Levels};
+use crate::level::{CommonDenominator, ExactFraction, LevelInstalmentWeights};
 use crate::money::Money;
 use crate::periods::Span;
 use crate::rounding::Rounding;
@@ -16,23 +16,23 @@ use num_bigint::BigUint;
 
 /// The interest of each period, as numerators over a common denominator.
 pub(crate) enum PeriodInterest {
-    Declining(Declining),
-    Flat(Flat),
+    Declining(DecliningBalanceInterest),
+    Flat(FlatInterest),
 }
 
 /// Interest on the outstanding balance.
-pub(crate) struct Declining {
+pub(crate) struct DecliningBalanceInterest {
     denominator: BigUint,
     /// The interest on one unit owed for the whole of each period; zero in an interest-free period.
     periods: Vec<BigUint>,
     /// The interest on one unit of each draw in the period that contains its date.
     draws: Vec<BigUint>,
     /// Present only if a level instalment must be solved.
-    levels: Option<Levels>,
+    levels: Option<LevelInstalmentWeights>,
 }
 
 /// Interest on the amount lent.
-pub(crate) struct Flat {
+pub(crate) struct FlatInterest {
     denominator: BigUint,
     /// The interest on one unit lent for the whole of each period; zero in an interest-free period.
     periods: Vec<BigUint>,
@@ -47,7 +47,7 @@ pub(crate) struct Flat {
 
 /// The principal owed at one point of the iteration over the periods.
 #[derive(Clone, Copy)]
-pub(crate) struct Owed {
+pub(crate) struct PrincipalBalances {
     /// The balance before this period's draws.
     pub(crate) before: Money,
     /// The balance including this period's draws.
@@ -59,8 +59,10 @@ pub(crate) struct Owed {
 impl PeriodInterest {
     pub(crate) fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> PeriodInterest {
         match terms.interest {
-            InterestMethod::Declining => PeriodInterest::Declining(Declining::new(terms, spans, draws)),
-            InterestMethod::Flat => PeriodInterest::Flat(Flat::new(terms, spans, draws)),
+            InterestMethod::Declining => {
+                PeriodInterest::Declining(DecliningBalanceInterest::new(terms, spans, draws))
+            }
+            InterestMethod::Flat => PeriodInterest::Flat(FlatInterest::new(terms, spans, draws)),
         }
     }
 
@@ -73,7 +75,7 @@ impl PeriodInterest {
     }
 
     /// Returns the interest of period `index`. `new_draws` is the range of draws made in that period.
-    pub(crate) fn period(
+    pub(crate) fn interest_for_period(
         &mut self,
         index: usize,
         before: Money,
@@ -87,7 +89,7 @@ impl PeriodInterest {
     }
 
     /// Returns the loan's total interest, if it is charged as a single total.
-    pub(crate) fn total(&self) -> Option<&BigUint> {
+    pub(crate) fn total_flat_interest(&self) -> Option<&BigUint> {
         match self {
             PeriodInterest::Declining(_) => None,
             PeriodInterest::Flat(flat) => flat.total.as_ref(),
@@ -96,11 +98,16 @@ impl PeriodInterest {
 
     /// Returns the level instalment that repays the balance from period `index` onwards, given that period's
     /// interest `period_interest`.
-    pub(crate) fn level(&self, index: usize, owed: Owed, period_interest: &BigUint) -> Option<ExactFraction> {
+    pub(crate) fn level_instalment(
+        &self,
+        index: usize,
+        owed: PrincipalBalances,
+        period_interest: &BigUint,
+    ) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
                 let owed = &declining.denominator * owed.current.get() + period_interest;
-                declining.levels.as_ref()?.repaying(index, &owed)
+                declining.levels.as_ref()?.instalment_to_repay(index, &owed)
             }
             PeriodInterest::Flat(flat) => flat.level(index, owed.current, period_interest, &flat.lent),
         }
@@ -108,11 +115,11 @@ impl PeriodInterest {
 
     /// Returns the level instalment that would repay all draws over the full term if they had been made at
     /// the start. `first` is the first period that repays principal.
-    pub(crate) fn whole_term_level(&self, first: usize, owed: Owed) -> Option<ExactFraction> {
+    pub(crate) fn whole_term_level(&self, first: usize, owed: PrincipalBalances) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
                 let owed = (&declining.denominator + declining.periods.get(first)?) * owed.lent.get();
-                declining.levels.as_ref()?.repaying(first, &owed)
+                declining.levels.as_ref()?.instalment_to_repay(first, &owed)
             }
             PeriodInterest::Flat(flat) => {
                 let lent: BigUint = flat.draws.iter().map(|(base, _)| base.get()).sum();
@@ -124,7 +131,7 @@ impl PeriodInterest {
 
 /// Returns the interest factor of every period, and of every draw in the period that contains its date.
 /// Factors are zero during an interest-free grace period.
-fn factors(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> (Vec<Factor>, Vec<Factor>) {
+fn interest_factors(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> (Vec<Factor>, Vec<Factor>) {
     let accruing = terms.accruing();
     let factor = |index: usize, span: &Span, from| {
         let is_free = index < usize::from(terms.grace.interest_free);
@@ -137,17 +144,17 @@ fn factors(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> (Vec<Facto
     (periods, draws.iter().map(draw_factor).collect())
 }
 
-impl Declining {
-    fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> Declining {
-        let (periods, first) = factors(terms, spans, draws);
-        let common = CommonDenominator::of(periods.iter().chain(&first).copied());
+impl DecliningBalanceInterest {
+    fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> DecliningBalanceInterest {
+        let (periods, first) = interest_factors(terms, spans, draws);
+        let common = CommonDenominator::from_factors(periods.iter().chain(&first).copied());
         let periods: Vec<BigUint> = periods.into_iter().map(|factor| common.numerator(factor)).collect();
         let draws = first.into_iter().map(|factor| common.numerator(factor)).collect();
         let levels = match terms.amortisation {
-            Amortisation::EqualInstalment => Some(Levels::new(&periods, &common.denominator)),
+            Amortisation::EqualInstalment => Some(LevelInstalmentWeights::new(&periods, &common.denominator)),
             Amortisation::EqualPrincipal | Amortisation::InterestOnly | Amortisation::Bullet => None,
         };
-        Declining { denominator: common.denominator, periods, draws, levels }
+        DecliningBalanceInterest { denominator: common.denominator, periods, draws, levels }
     }
 
     fn period(
@@ -159,17 +166,17 @@ impl Declining {
     ) -> BigUint {
         let on_balance = self.periods.get(index).map_or(BigUint::ZERO, |numerator| numerator * before.get());
         let first = self.draws.iter().zip(draws).take(new_draws.end).skip(new_draws.start);
-        first.fold(on_balance, |sum, (numerator, draw)| sum + numerator * draw.financed().get())
+        first.fold(on_balance, |sum, (numerator, draw)| sum + numerator * draw.financed_amount().get())
     }
 }
 
-impl Flat {
-    fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> Flat {
-        let (periods, first) = factors(terms, spans, draws);
-        let common = CommonDenominator::of(periods.iter().chain(&first).copied());
+impl FlatInterest {
+    fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> FlatInterest {
+        let (periods, first) = interest_factors(terms, spans, draws);
+        let common = CommonDenominator::from_factors(periods.iter().chain(&first).copied());
         let periods: Vec<BigUint> = periods.into_iter().map(|factor| common.numerator(factor)).collect();
         let base = |draw: &ScheduledDraw| match terms.flat_base {
-            FlatBase::Financed => draw.financed(),
+            FlatBase::Financed => draw.financed_amount(),
             FlatBase::Drawn => draw.drawn,
         };
         let draw_interest = |(draw, factor)| (base(draw), common.numerator(factor) * base(draw).get());
@@ -180,7 +187,7 @@ impl Flat {
             });
             later.sum()
         });
-        Flat {
+        FlatInterest {
             denominator: common.denominator,
             periods,
             draws: draw_interest,
@@ -212,7 +219,9 @@ impl Flat {
         let all = core::iter::once(period_interest.clone()).chain(later);
         let interest: BigUint = match self.total {
             Some(_) => all.sum(),
-            None => all.map(|period_interest| self.billed(&period_interest)).sum::<Option<BigUint>>()?,
+            None => {
+                all.map(|period_interest| self.round_as_billed(&period_interest)).sum::<Option<BigUint>>()?
+            }
         };
         let instalments = self.periods.len().checked_sub(index).filter(|count| *count > 0)?;
         Some(ExactFraction {
@@ -222,7 +231,7 @@ impl Flat {
     }
 
     /// Rounds interest as it is billed.
-    fn billed(&self, exact: &BigUint) -> Option<BigUint> {
+    fn round_as_billed(&self, exact: &BigUint) -> Option<BigUint> {
         let rounded = self.rounding.mode.divide_any(exact, &self.denominator, self.rounding.to)?;
         Some(&self.denominator * rounded.get())
     }

@@ -49,7 +49,7 @@ impl Span {
 
     /// Creates the first period of a loan. It is regular if it is exactly one period long, measured from
     /// either end.
-    fn first(from: Day, due: Day, period: Period) -> Span {
+    fn first_period(from: Day, due: Day, period: Period) -> Span {
         let backwards = match period.unit {
             PeriodUnit::Month => due.plus_months(i32::from(period.every).saturating_neg()),
             PeriodUnit::Day => due.plus_days(-i64::from(period.every)),
@@ -64,7 +64,7 @@ impl Span {
 
     /// Creates a period between explicit due dates. If no period is specified, a whole number of months is
     /// charged as such.
-    fn listed(from: Day, due: Day, period: Option<Period>) -> Span {
+    fn between_due_dates(from: Day, due: Day, period: Option<Period>) -> Span {
         let irregular = Span::irregular(from, due, period.map(|period| period.unit));
         let charged_as = period.or_else(|| match whole_months(from, due) {
             (months, 0, _) if months > 0 => {
@@ -83,13 +83,13 @@ impl Span {
 pub fn spans(terms: &Terms) -> Result<Vec<Span>, TermsStatus> {
     match &terms.timing {
         Timing::Regular { periods, period, first_due_on } => {
-            regular(terms.disbursed_on, *periods, *period, *first_due_on)
+            regular_spans(terms.disbursed_on, *periods, *period, *first_due_on)
         }
-        Timing::Dates { due_dates, period } => listed(terms.disbursed_on, due_dates, *period),
+        Timing::Dates { due_dates, period } => spans_from_due_dates(terms.disbursed_on, due_dates, *period),
     }
 }
 
-fn regular(
+fn regular_spans(
     disbursed_on: Day,
     periods: u16,
     period: Period,
@@ -113,7 +113,7 @@ fn regular(
             }
             .ok_or(TermsStatus::DueDateOutOfRange)?;
             let span = if index == 0 {
-                Span::first(from, due, period)
+                Span::first_period(from, due, period)
             } else {
                 Span::regular_period(from, due, period)
             };
@@ -123,7 +123,11 @@ fn regular(
         .collect()
 }
 
-fn listed(disbursed_on: Day, due_dates: &[Day], period: Option<Period>) -> Result<Vec<Span>, TermsStatus> {
+fn spans_from_due_dates(
+    disbursed_on: Day,
+    due_dates: &[Day],
+    period: Option<Period>,
+) -> Result<Vec<Span>, TermsStatus> {
     if due_dates.is_empty() || due_dates.len() > usize::from(PERIODS_MAX) {
         return Err(TermsStatus::PeriodsOutOfRange);
     }
@@ -136,9 +140,9 @@ fn listed(disbursed_on: Day, due_dates: &[Day], period: Option<Period>) -> Resul
             if *due <= from {
                 return Err(TermsStatus::DueDatesMustRise);
             }
-            let mut span = Span::listed(from, *due, period);
+            let mut span = Span::between_due_dates(from, *due, period);
             if let (0, Some(period)) = (index, period) {
-                span.charged = Span::first(from, *due, period).charged;
+                span.charged = Span::first_period(from, *due, period).charged;
             }
             from = *due;
             Ok(span)
@@ -152,7 +156,7 @@ mod tests {
 
     const MONTHLY: Period = Period { unit: PeriodUnit::Month, every: 1 };
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
@@ -162,7 +166,7 @@ mod tests {
 
     #[test]
     fn due_dates_are_calculated_from_the_anchor() {
-        let spans = regular(day("2024-01-31"), 3, MONTHLY, None).unwrap();
+        let spans = regular_spans(parse_day("2024-01-31"), 3, MONTHLY, None).unwrap();
         assert_eq!(due_days(&spans), ["2024-02-29", "2024-03-31", "2024-04-30"]);
         assert!(spans.iter().all(|span| span.charged == Some(MONTHLY)));
         assert!(
@@ -172,12 +176,15 @@ mod tests {
 
     #[test]
     fn first_due_on_is_the_new_anchor() {
-        let spans = regular(day("2024-01-31"), 3, MONTHLY, Some(day("2024-02-29"))).unwrap();
+        let spans =
+            regular_spans(parse_day("2024-01-31"), 3, MONTHLY, Some(parse_day("2024-02-29"))).unwrap();
         assert_eq!(due_days(&spans), ["2024-02-29", "2024-03-29", "2024-04-29"]);
         assert_eq!(spans[0].charged, Some(MONTHLY), "one month, clamped");
-        let spans = regular(day("2023-02-28"), 2, MONTHLY, Some(day("2023-03-31"))).unwrap();
+        let spans =
+            regular_spans(parse_day("2023-02-28"), 2, MONTHLY, Some(parse_day("2023-03-31"))).unwrap();
         assert_eq!(spans[0].charged, Some(MONTHLY), "one month back from the anchor, clamped");
-        let spans = regular(day("2024-01-01"), 2, MONTHLY, Some(day("2024-02-15"))).unwrap();
+        let spans =
+            regular_spans(parse_day("2024-01-01"), 2, MONTHLY, Some(parse_day("2024-02-15"))).unwrap();
         assert_eq!(due_days(&spans), ["2024-02-15", "2024-03-15"]);
         assert_eq!((spans[0].charged, spans[1].charged), (None, Some(MONTHLY)));
         assert_eq!(
@@ -189,33 +196,48 @@ mod tests {
     #[test]
     fn periods_of_days_and_weeks_count_actual_days() {
         let thirty = Period { unit: PeriodUnit::Day, every: 30 };
-        let spans = regular(day("2024-02-01"), 1, thirty, None).unwrap();
+        let spans = regular_spans(parse_day("2024-02-01"), 1, thirty, None).unwrap();
         assert_eq!((spans[0].days(), spans[0].thirty_days.numerator), (30, 30));
     }
 
     #[test]
     fn explicit_due_dates_are_charged_as_whole_months() {
-        let spans = listed(day("2024-01-31"), &[day("2024-02-29"), day("2024-04-30")], None).unwrap();
+        let spans = spans_from_due_dates(
+            parse_day("2024-01-31"),
+            &[parse_day("2024-02-29"), parse_day("2024-04-30")],
+            None,
+        )
+        .unwrap();
         assert_eq!(spans[0].charged, Some(MONTHLY));
         // 29 February to 30 April is not a whole number of months.
         assert_eq!(spans[1].charged, None);
-        let spans =
-            listed(day("2024-01-01"), &[day("2024-02-03"), day("2024-03-01")], Some(MONTHLY)).unwrap();
+        let spans = spans_from_due_dates(
+            parse_day("2024-01-01"),
+            &[parse_day("2024-02-03"), parse_day("2024-03-01")],
+            Some(MONTHLY),
+        )
+        .unwrap();
         assert_eq!((spans[0].charged, spans[1].charged), (None, Some(MONTHLY)));
     }
 
     #[test]
     fn invalid_periods_are_rejected() {
-        let start = day("2024-01-01");
+        let start = parse_day("2024-01-01");
         let zero = Period { unit: PeriodUnit::Day, every: 0 };
-        assert_eq!(regular(start, 0, MONTHLY, None), Err(TermsStatus::PeriodsOutOfRange));
-        assert_eq!(regular(start, 1_201, MONTHLY, None), Err(TermsStatus::PeriodsOutOfRange));
-        assert_eq!(regular(start, 1, zero, None), Err(TermsStatus::PeriodMustNotBeZero));
-        assert_eq!(regular(start, 1, MONTHLY, Some(start)), Err(TermsStatus::FirstDueMustFollowDisbursement));
-        assert_eq!(regular(day("2200-12-01"), 1, MONTHLY, None), Err(TermsStatus::DueDateOutOfRange));
+        assert_eq!(regular_spans(start, 0, MONTHLY, None), Err(TermsStatus::PeriodsOutOfRange));
+        assert_eq!(regular_spans(start, 1_201, MONTHLY, None), Err(TermsStatus::PeriodsOutOfRange));
+        assert_eq!(regular_spans(start, 1, zero, None), Err(TermsStatus::PeriodMustNotBeZero));
+        assert_eq!(
+            regular_spans(start, 1, MONTHLY, Some(start)),
+            Err(TermsStatus::FirstDueMustFollowDisbursement)
+        );
+        assert_eq!(
+            regular_spans(parse_day("2200-12-01"), 1, MONTHLY, None),
+            Err(TermsStatus::DueDateOutOfRange)
+        );
         let huge = Period { unit: PeriodUnit::Month, every: u16::MAX };
-        assert_eq!(regular(start, 1_200, huge, None), Err(TermsStatus::DueDateOutOfRange));
-        assert_eq!(listed(start, &[], None), Err(TermsStatus::PeriodsOutOfRange));
-        assert_eq!(listed(start, &[start], None), Err(TermsStatus::DueDatesMustRise));
+        assert_eq!(regular_spans(start, 1_200, huge, None), Err(TermsStatus::DueDateOutOfRange));
+        assert_eq!(spans_from_due_dates(start, &[], None), Err(TermsStatus::PeriodsOutOfRange));
+        assert_eq!(spans_from_due_dates(start, &[start], None), Err(TermsStatus::DueDatesMustRise));
     }
 }

@@ -158,11 +158,11 @@ impl Plain {
         self.numerator.checked_mul(count).filter(|numerator| *numerator < OPERAND_MAX)
     }
 
-    fn interest(&self, owed: Money, period_factor: u128) -> Option<Money> {
+    fn period_interest(&self, owed: Money, period_factor: u128) -> Option<Money> {
         self.rounding.mode.divide(owed.get().checked_mul(period_factor)?, self.denominator, self.rounding.to)
     }
 
-    fn bullet(&self, principal: Money, disbursed_on: Day) -> Option<Instalment> {
+    fn bullet_instalment(&self, principal: Money, disbursed_on: Day) -> Option<Instalment> {
         let (mut from, mut period_factor) = (disbursed_on, 0_u128);
         let mut due_days = DueDays::after(disbursed_on, self.period);
         for _ in 0..self.periods {
@@ -170,12 +170,12 @@ impl Plain {
             period_factor = period_factor.checked_add(self.period_factor(from, due)?)?;
             from = due;
         }
-        let interest = self.interest(principal, period_factor)?;
-        row_of(1, (disbursed_on, from), principal, interest, Money::ZERO)
+        let interest = self.period_interest(principal, period_factor)?;
+        build_instalment(1, (disbursed_on, from), principal, interest, Money::ZERO)
     }
 
     /// Returns the level instalment if its lower and upper bounds agree.
-    fn level(&self, principal: Money, disbursed_on: Day) -> Option<Money> {
+    fn level_instalment(&self, principal: Money, disbursed_on: Day) -> Option<Money> {
         let mut discount = 1_u128 << FRACTION_BITS;
         let (mut sum, mut from) = (0_u128, disbursed_on);
         let mut due_days = DueDays::after(disbursed_on, self.period);
@@ -198,7 +198,7 @@ impl Plain {
     }
 }
 
-fn row_of(
+fn build_instalment(
     n: u32,
     (from, due): (Day, Day),
     principal: Money,

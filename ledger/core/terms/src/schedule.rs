@@ -9,7 +9,7 @@ use crate::draws::{ScheduledDraw, schedule_draws};
 pub use crate::instalment::{Instalment, RowKind};
 use crate::level::ExactFraction;
 use crate::money::Money;
-use crate::period_interest::{Owed, PeriodInterest};
+use crate::period_interest::{PeriodInterest, PrincipalBalances};
 use crate::periods::Span;
 use crate::plain::Plain;
 use crate::terms::{Amortisation, LaterDraws, Terms, TermsStatus};
@@ -56,8 +56,10 @@ fn plain_schedule(terms: &Terms) -> Option<Schedule> {
 pub fn exact_schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
     let spans = terms.check()?;
     let draws = schedule_draws(terms, &spans)?;
-    let parts = ScheduleCalculator::new(terms, &spans, &draws).parts().ok_or(TermsStatus::AmountTooLarge)?;
-    rows(terms, &spans, &draws, &parts).ok_or(TermsStatus::AmountTooLarge)
+    let parts = ScheduleCalculator::new(terms, &spans, &draws)
+        .calculate_instalments()
+        .ok_or(TermsStatus::AmountTooLarge)?;
+    build_rows(terms, &spans, &draws, &parts).ok_or(TermsStatus::AmountTooLarge)
 }
 
 /// The principal and interest of one instalment.
@@ -73,7 +75,7 @@ struct ScheduleCalculator<'a> {
     periods: usize,
     draws: &'a [ScheduledDraw],
     period_interest: PeriodInterest,
-    owed: Owed,
+    owed: PrincipalBalances,
     /// The number of draws made so far.
     draws_made: usize,
     /// Accrued interest that has not been billed yet, as a numerator over the common denominator.
@@ -86,13 +88,13 @@ struct ScheduleCalculator<'a> {
 impl<'a> ScheduleCalculator<'a> {
     fn new(terms: &'a Terms, spans: &[Span], draws: &'a [ScheduledDraw]) -> ScheduleCalculator<'a> {
         // The draws add up to the principal, which is bounded, so the sum cannot overflow.
-        let lent = Money::new(draws.iter().map(|draw| draw.financed().get()).sum());
+        let lent = Money::new(draws.iter().map(|draw| draw.financed_amount().get()).sum());
         ScheduleCalculator {
             terms,
             periods: spans.len(),
             draws,
             period_interest: PeriodInterest::new(terms, spans, draws),
-            owed: Owed { before: Money::ZERO, current: Money::ZERO, lent },
+            owed: PrincipalBalances { before: Money::ZERO, current: Money::ZERO, lent },
             draws_made: 0,
             unbilled: BigUint::ZERO,
             billed: Money::ZERO,
@@ -101,24 +103,25 @@ impl<'a> ScheduleCalculator<'a> {
     }
 
     /// Returns the principal and interest of every instalment, or `None` if an amount overflows 128 bits.
-    fn parts(mut self) -> Option<Vec<PrincipalAndInterest>> {
-        (0..self.periods).map(|index| self.part(index)).collect()
+    fn calculate_instalments(mut self) -> Option<Vec<PrincipalAndInterest>> {
+        (0..self.periods).map(|index| self.calculate_instalment(index)).collect()
     }
 
-    fn part(&mut self, index: usize) -> Option<PrincipalAndInterest> {
+    fn calculate_instalment(&mut self, index: usize) -> Option<PrincipalAndInterest> {
         let new_draws = self.draws_made..self.draws.partition_point(|draw| draw.period <= index);
         self.draws_made = new_draws.end;
         self.owed.before = self.owed.current;
         for draw in self.draws.iter().take(new_draws.end).skip(new_draws.start) {
-            self.owed.current = self.owed.current.checked_add(draw.financed())?;
+            self.owed.current = self.owed.current.checked_add(draw.financed_amount())?;
         }
         if !new_draws.is_empty() {
             self.regular = None;
         }
-        let own_interest = self.period_interest.period(index, self.owed.before, self.draws, new_draws);
-        let principal = self.principal(index, &own_interest)?.min(self.owed.current);
+        let own_interest =
+            self.period_interest.interest_for_period(index, self.owed.before, self.draws, new_draws);
+        let principal = self.principal_part(index, &own_interest)?.min(self.owed.current);
         self.owed.current = self.owed.current.checked_sub(principal)?;
-        let interest = self.bill(index, own_interest)?;
+        let interest = self.bill_interest(index, own_interest)?;
         Some(PrincipalAndInterest { principal, interest })
     }
 
@@ -128,7 +131,7 @@ impl<'a> ScheduleCalculator<'a> {
 
     /// Returns the interest billed with an instalment: its own plus any deferred by grace, rounded once. The
     /// last instalment of a flat-rate loan takes the remainder of the total.
-    fn bill(&mut self, index: usize, own_interest: BigUint) -> Option<Money> {
+    fn bill_interest(&mut self, index: usize, own_interest: BigUint) -> Option<Money> {
         self.unbilled += own_interest;
         let is_deferred = match self.terms.amortisation {
             Amortisation::Bullet => true,
@@ -139,23 +142,23 @@ impl<'a> ScheduleCalculator<'a> {
         if is_deferred && !self.is_last(index) {
             return Some(Money::ZERO);
         }
-        let interest = match self.period_interest.total() {
-            Some(total) if self.is_last(index) => self.rounded(total)?.saturating_sub(self.billed),
-            Some(_) | None => self.rounded(&self.unbilled)?,
+        let interest = match self.period_interest.total_flat_interest() {
+            Some(total) if self.is_last(index) => self.round_to_money(total)?.saturating_sub(self.billed),
+            Some(_) | None => self.round_to_money(&self.unbilled)?,
         };
         self.unbilled = BigUint::ZERO;
         self.billed = self.billed.checked_add(interest)?;
         Some(interest)
     }
 
-    fn rounded(&self, numerator: &BigUint) -> Option<Money> {
+    fn round_to_money(&self, numerator: &BigUint) -> Option<Money> {
         let rounding = &self.terms.rounding;
         rounding.mode.divide_any(numerator, self.period_interest.denominator(), rounding.to)
     }
 
     /// Returns the principal part of an instalment whose own interest is `own_interest`. The amount actually
     /// taken is capped at the outstanding principal.
-    fn principal(&mut self, index: usize, own_interest: &BigUint) -> Option<Money> {
+    fn principal_part(&mut self, index: usize, own_interest: &BigUint) -> Option<Money> {
         if self.is_last(index) {
             return Some(self.owed.current);
         }
@@ -175,11 +178,11 @@ impl<'a> ScheduleCalculator<'a> {
             Amortisation::EqualInstalment => {
                 let level = match self.regular {
                     Some(level) => level,
-                    None => self.level(index, own_interest)?,
+                    None => self.level_instalment(index, own_interest)?,
                 };
                 // If a period's interest exceeds the level instalment (a very long first period), it pays
                 // only its interest, and the level is solved again over the remaining periods.
-                let principal = level.checked_sub(self.rounded(own_interest)?);
+                let principal = level.checked_sub(self.round_to_money(own_interest)?);
                 self.regular = principal.map(|_| level);
                 Some(principal.unwrap_or(Money::ZERO))
             }
@@ -195,9 +198,11 @@ impl<'a> ScheduleCalculator<'a> {
         self.terms.rounding.mode.divide(amount.get(), instalments, self.terms.rounding.to)
     }
 
-    fn level(&self, index: usize, own_interest: &BigUint) -> Option<Money> {
+    fn level_instalment(&self, index: usize, own_interest: &BigUint) -> Option<Money> {
         let ExactFraction { numerator, denominator } = match self.terms.later_draws {
-            LaterDraws::RemainingTerm => self.period_interest.level(index, self.owed, own_interest)?,
+            LaterDraws::RemainingTerm => {
+                self.period_interest.level_instalment(index, self.owed, own_interest)?
+            }
             LaterDraws::WholeTerm => {
                 self.period_interest.whole_term_level(usize::from(self.terms.grace.principal), self.owed)?
             }
@@ -208,7 +213,7 @@ impl<'a> ScheduleCalculator<'a> {
 }
 
 /// Arranges instalments, down payments and fees into ordered rows.
-fn rows(
+fn build_rows(
     terms: &Terms,
     spans: &[Span],
     draws: &[ScheduledDraw],
@@ -230,7 +235,7 @@ fn rows(
         }
     }
     for fee in &terms.fees {
-        builder.charge(fee.on, fee.amount)?;
+        builder.bill_fee(fee.on, fee.amount)?;
     }
     builder.finish()
 }
@@ -271,7 +276,7 @@ impl<'a> RowBuilder<'a> {
 
     /// Bills a fee with the first instalment due on or after its date, or otherwise in a separate row on that
     /// date at the end.
-    fn charge(&mut self, on: Day, amount: Money) -> Option<()> {
+    fn bill_fee(&mut self, on: Day, amount: Money) -> Option<()> {
         let billed_with = |row: &&mut Instalment| match row.kind {
             RowKind::Instalment => row.due >= on,
             RowKind::Fees => row.due == on,

@@ -4,10 +4,10 @@ use crate::currency::Currency;
 
 /// Formats `1234567` as `1,234,567`.
 pub fn count(number: impl Into<u128>) -> String {
-    grouped(&number.into().to_string())
+    group_thousands(&number.into().to_string())
 }
 
-fn grouped(digits: &str) -> String {
+fn group_thousands(digits: &str) -> String {
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
     for (index, digit) in digits.chars().enumerate() {
         if index > 0 && (digits.len() - index).is_multiple_of(3) {
@@ -21,7 +21,7 @@ fn grouped(digits: &str) -> String {
 /// Formats `1234.50` as `1,234.50`.
 pub fn decimal(text: &str) -> String {
     let (integer_part, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
-    grouped(integer_part) + fraction
+    group_thousands(integer_part) + fraction
 }
 
 /// Formats minor units of a ledger's currency in major units, such as `-1,234.50`. Uses minor units if the
@@ -36,7 +36,11 @@ pub fn unsigned_money(ledger: u32, minor: u128) -> String {
     let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
     let digits = format!("{minor:0>width$}", width = decimals + 1);
     let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
-    if fraction.is_empty() { grouped(integer_part) } else { format!("{}.{fraction}", grouped(integer_part)) }
+    if fraction.is_empty() {
+        group_thousands(integer_part)
+    } else {
+        format!("{}.{fraction}", group_thousands(integer_part))
+    }
 }
 
 /// Returns a ledger's currency code, or its number if it has none.

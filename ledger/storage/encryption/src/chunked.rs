@@ -255,7 +255,7 @@ mod tests {
 
     use super::*;
 
-    fn keys(text: &str) -> Arc<Keys> {
+    fn test_keys(text: &str) -> Arc<Keys> {
         Arc::new(Keys::read(text).unwrap())
     }
 
@@ -268,7 +268,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
         let (old, new) = ("11".repeat(32), "22".repeat(32));
-        let (old_keys, rotated_keys) = (keys(&old), keys(&format!("{new}\n{old}")));
+        let (old_keys, rotated_keys) = (test_keys(&old), test_keys(&format!("{new}\n{old}")));
         for size in [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES] {
             let plain: Vec<u8> = (0..=250).cycle().take(size).collect();
             let mut writer = EncryptedWriter::new(Vec::new(), old_keys.clone()).unwrap();
@@ -288,7 +288,7 @@ mod tests {
             open(&path, &rotated_keys).unwrap().reader_at(size as u64 / 2).read_to_end(&mut end).unwrap();
             assert_eq!(end, plain[size / 2..]);
 
-            assert!(open(&path, &keys(&new)).unwrap_err().to_string().contains("not given"));
+            assert!(open(&path, &test_keys(&new)).unwrap_err().to_string().contains("not given"));
             assert!(
                 FileContent::open(&path, || Ok(None))
                     .unwrap_err()

@@ -30,13 +30,13 @@ const KEY_BYTES: usize = 32;
 /// Number of bytes that sealing adds to a file.
 pub const SEAL_OVERHEAD_BYTES: u64 = (HEADER_BYTES + TAG_BYTES) as u64;
 
-struct FileKey {
+struct MasterKey {
     id: [u8; KEY_ID_BYTES],
     secret: [u8; KEY_BYTES],
 }
 
 /// A key ring: the first key encrypts, and all keys decrypt. See the module documentation.
-pub struct Keys(Vec<FileKey>);
+pub struct Keys(Vec<MasterKey>);
 
 impl std::fmt::Debug for Keys {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -70,7 +70,7 @@ impl Keys {
             name.copy_from_slice(
                 &digest(&SHA256, &[b"fen key ", &secret[..]].concat()).as_ref()[..KEY_ID_BYTES],
             );
-            Ok(FileKey { id: name, secret })
+            Ok(MasterKey { id: name, secret })
         };
         let keys = lines.map(key).collect::<Result<Vec<_>, String>>()?;
         if keys.is_empty() { Err("no key found".to_owned()) } else { Ok(Self(keys)) }
@@ -132,7 +132,7 @@ impl Keys {
         let (header, content) = sealed.split_at_mut(HEADER_BYTES);
         let associated_data = Aad::from([&*header, name.as_bytes()].concat());
         let tag = key
-            .cipher(&salt)?
+            .derive_cipher(&salt)?
             .seal_in_place_separate_tag(fixed_nonce(), associated_data, content)
             .map_err(failed)?;
         sealed.extend_from_slice(tag.as_ref());
@@ -151,7 +151,7 @@ impl Keys {
         let mut salt = [0; SALT_BYTES];
         salt.copy_from_slice(&header[HEADER_BYTES - SALT_BYTES..]);
         let associated_data = Aad::from([&*header, name.as_bytes()].concat());
-        let opened = key.cipher(&salt)?.open_in_place(fixed_nonce(), associated_data, content);
+        let opened = key.derive_cipher(&salt)?.open_in_place(fixed_nonce(), associated_data, content);
         let length = opened
             .map_err(|_| "decryption failed: the file is corrupt or was stored under another file's name")?
             .len();
@@ -165,9 +165,9 @@ fn fixed_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
 
-impl FileKey {
+impl MasterKey {
     /// Derives the cipher of the file with this salt.
-    fn cipher(&self, salt: &[u8; SALT_BYTES]) -> Result<LessSafeKey, String> {
+    fn derive_cipher(&self, salt: &[u8; SALT_BYTES]) -> Result<LessSafeKey, String> {
         let secret = Salt::new(HKDF_SHA256, salt).extract(&self.secret);
         let purpose = [&b"fen backup"[..]];
         let expanded =

@@ -11,26 +11,27 @@ use bincode::{Decode, Encode};
 /// Maximum size of a table, so that a corrupt length cannot cause a large allocation.
 const BYTES_MAX: usize = 16 << 20;
 
-const CONFIG: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
+const BINCODE_CONFIG: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
     bincode::config::standard().with_fixed_int_encoding().with_limit::<BYTES_MAX>();
 
 /// Encodes a table. The callback computes the checksum over the version and content.
-pub fn pack<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
+pub fn encode_table<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 0, version];
-    let content = bincode::encode_to_vec(table, CONFIG).expect("a table of plain numbers always encodes");
+    let content =
+        bincode::encode_to_vec(table, BINCODE_CONFIG).expect("a table of plain numbers always encodes");
     bytes.extend_from_slice(&content);
     let sum = sum(&bytes[4..]);
     bytes[..4].copy_from_slice(&sum);
     bytes
 }
 
-/// Decodes a table written by [`pack`], if it is intact and has this version.
-pub fn unpack<T: Decode<()>>(version: u8, bytes: &[u8], sum: impl Fn(&[u8]) -> [u8; 4]) -> Option<T> {
+/// Decodes a table written by [`encode_table`], if it is intact and has this version.
+pub fn decode_table<T: Decode<()>>(version: u8, bytes: &[u8], sum: impl Fn(&[u8]) -> [u8; 4]) -> Option<T> {
     let (stored_checksum, body) = bytes.split_first_chunk::<4>()?;
     let (stored_version, content) = body.split_first()?;
     if *stored_checksum != sum(body) || *stored_version != version {
         return None;
     }
-    let (table, consumed) = bincode::decode_from_slice(content, CONFIG).ok()?;
+    let (table, consumed) = bincode::decode_from_slice(content, BINCODE_CONFIG).ok()?;
     (consumed == content.len()).then_some(table)
 }

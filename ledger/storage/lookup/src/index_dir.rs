@@ -7,7 +7,8 @@
 //! hold its files.
 
 use crate::run::{
-    HashedEntry, IndexRun, LIST_KEY, bits_for, hash, list_value, read_list, runs_to_merge, sorted_by_hash,
+    HashedEntry, IndexRun, LIST_KEY, bucket_bits_for, hash_key, list_value, read_list, runs_to_merge,
+    sorted_by_hash,
 };
 use crate::{BrokenIndex, IndexKind, IndexSource, IndexUpdateError, run_file};
 use sha2::{Digest, Sha256};
@@ -21,7 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The size of sled's cache.
 const CACHE_BYTES: u64 = 1 << 20;
-const PREFIX: &str = "index-";
+const INDEX_DIRECTORY_PREFIX: &str = "index-";
 
 /// The tree and runs of one index kind.
 #[derive(Clone)]
@@ -86,8 +87,8 @@ impl OpenIndex {
             let config = sled::Config::default().path(directory).cache_capacity(CACHE_BYTES);
             let db = config.flush_every_ms(None).open()?;
             let tree = |kind: IndexKind| -> sled::Result<KindIndex> {
-                let tree = db.open_tree(kind.tree())?;
-                let files = Arc::from(directory.join(kind.tree()));
+                let tree = db.open_tree(kind.tree_name())?;
+                let files = Arc::from(directory.join(kind.tree_name()));
                 Ok(KindIndex { tree, files, runs: Arc::default(), is_verified: false })
             };
             let kinds = [tree(IndexKind::Reference)?, tree(IndexKind::Customer)?];
@@ -138,7 +139,7 @@ impl KindIndex {
     }
 
     fn remove(&self, run: &IndexRun) -> Result<(), BrokenIndex> {
-        if run.buckets() == 0 {
+        if run.bucket_count() == 0 {
             return Ok(());
         }
         let path = self.path(run);
@@ -183,12 +184,14 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Returns the numbers of the index directories in ascending order.
-fn numbers(directory: &Path) -> io::Result<Vec<u64>> {
+fn list_index_numbers(directory: &Path) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
     for entry in fs::read_dir(directory)? {
         let name = entry?.file_name();
-        let number: Option<u64> =
-            name.to_str().and_then(|name| name.strip_prefix(PREFIX)).and_then(|name| name.parse().ok());
+        let number: Option<u64> = name
+            .to_str()
+            .and_then(|name| name.strip_prefix(INDEX_DIRECTORY_PREFIX))
+            .and_then(|name| name.parse().ok());
         numbers.extend(number);
     }
     numbers.sort_unstable();
@@ -224,7 +227,7 @@ impl Lookup {
     /// Returns the number of leading positions that are indexed.
     pub fn covered(&self, kind: IndexKind) -> u64 {
         match &*lock_ignoring_poison(&self.state) {
-            IndexState::Open(open) => covered(open.kinds[kind_index(kind)].queryable_runs()),
+            IndexState::Open(open) => covered_position_count(open.kinds[kind_index(kind)].queryable_runs()),
             IndexState::Closed | IndexState::Broken(_) => 0,
         }
     }
@@ -244,7 +247,7 @@ impl Lookup {
         let indexed = indexed.filter(|indexed| indexed.is_verified);
         let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
         let pending_runs = 0..runs.len();
-        Ok(KeyPositions { lookup: self, indexed, runs, pending_runs, hash: hash(key), is_reversed })
+        Ok(KeyPositions { lookup: self, indexed, runs, pending_runs, hash: hash_key(key), is_reversed })
     }
 
     /// Indexes the units that the source has and the index lacks. The callback is called after each unit to
@@ -259,14 +262,14 @@ impl Lookup {
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), IndexUpdateError> {
         let _guard = lock_ignoring_poison(&self.update_lock);
-        let result = self.feed_all(kind, source, should_continue);
+        let result = self.index_missing_units(kind, source, should_continue);
         if let Err(IndexUpdateError::Broken(reason)) = &result {
             self.mark_broken(reason.clone());
         }
         result
     }
 
-    fn feed_all<S: IndexSource>(
+    fn index_missing_units<S: IndexSource>(
         &self,
         kind: IndexKind,
         source: &S,
@@ -277,7 +280,7 @@ impl Lookup {
         if !indexed.is_verified {
             verify_runs(&indexed.runs, source)?;
             indexed.is_verified = true;
-            self.publish(kind, &indexed);
+            self.publish_index(kind, &indexed);
         }
         while should_continue() {
             let unit = indexed.runs.last().map_or(0, |run| run.last + 1);
@@ -291,11 +294,12 @@ impl Lookup {
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
             let entries = sorted_by_hash(&entries);
-            let run = IndexRun { first: unit, last: unit, bits: bits_for(entries.len()), source: name };
+            let run =
+                IndexRun { first: unit, last: unit, bits: bucket_bits_for(entries.len()), source: name };
             indexed.write(&run, &entries)?;
             let mut runs = Vec::clone(&indexed.runs);
             runs.push(run);
-            self.replace(kind, &open.db, &mut indexed, runs, &[])?;
+            self.replace_runs(kind, &open.db, &mut indexed, runs, &[])?;
             while let Some(range) = runs_to_merge(&indexed.runs) {
                 if !self.merge(kind, &open.db, &mut indexed, range, source)? {
                     break;
@@ -318,27 +322,31 @@ impl Lookup {
         let old: Vec<IndexRun> = indexed.runs[range.clone()].to_vec();
         let (Some(first), Some(last)) = (old.first(), old.last()) else { return Ok(false) };
         let Some(name) = source_fingerprint(source, first.first..last.last + 1)? else { return Ok(false) };
-        let base = first.position(0);
+        let base = first.global_position(0);
         let mut entries: Vec<HashedEntry> = Vec::new();
         for run in &old {
-            let run_offset = u32::try_from(run.position(0) - base).unwrap_or(u32::MAX);
+            let run_offset = u32::try_from(run.global_position(0) - base).unwrap_or(u32::MAX);
             let path = indexed.path(run);
-            run_file::read_all(&path, run, |(hash, offset)| entries.push((hash, run_offset + offset)))
+            run_file::for_each_entry(&path, run, |(hash, offset)| entries.push((hash, run_offset + offset)))
                 .map_err(|error| file_error(&path, &error))?;
         }
         // A stable sort merges the sorted runs, and keeps the positions of equal hashes in ascending order.
         entries.sort_by_key(|(hash, _)| *hash);
-        let run =
-            IndexRun { first: first.first, last: last.last, bits: bits_for(entries.len()), source: name };
+        let run = IndexRun {
+            first: first.first,
+            last: last.last,
+            bits: bucket_bits_for(entries.len()),
+            source: name,
+        };
         indexed.write(&run, &entries)?;
         let mut runs = Vec::clone(&indexed.runs);
         runs.splice(range, [run]);
-        self.replace(kind, db, indexed, runs, &old)?;
+        self.replace_runs(kind, db, indexed, runs, &old)?;
         Ok(true)
     }
 
     /// Installs a new run list, then removes the runs that it no longer contains.
-    fn replace(
+    fn replace_runs(
         &self,
         kind: IndexKind,
         db: &sled::Db,
@@ -349,11 +357,11 @@ impl Lookup {
         catch_sled(|| indexed.tree.insert(LIST_KEY, list_value(&runs)))?;
         catch_sled(|| db.flush())?;
         indexed.runs = Arc::new(runs);
-        self.publish(kind, indexed);
+        self.publish_index(kind, indexed);
         obsolete.iter().try_for_each(|run| indexed.remove(run))
     }
 
-    fn publish(&self, kind: IndexKind, indexed: &KindIndex) {
+    fn publish_index(&self, kind: IndexKind, indexed: &KindIndex) {
         if let IndexState::Open(open) = &mut *lock_ignoring_poison(&self.state) {
             open.kinds[kind_index(kind)] = indexed.clone();
         }
@@ -368,9 +376,9 @@ impl Lookup {
         };
         let io_error = |error: io::Error| file_error(&self.directory, &error);
         fs::create_dir_all(&self.directory).map_err(io_error)?;
-        let existing = numbers(&self.directory).map_err(io_error)?;
+        let existing = list_index_numbers(&self.directory).map_err(io_error)?;
         let newest = existing.last().copied().unwrap_or(0);
-        let index_dir = |number: u64| self.directory.join(format!("{PREFIX}{number}"));
+        let index_dir = |number: u64| self.directory.join(format!("{INDEX_DIRECTORY_PREFIX}{number}"));
         let reopened = if is_broken {
             None
         } else {
@@ -388,8 +396,8 @@ impl Lookup {
     }
 }
 
-fn covered(runs: &[IndexRun]) -> u64 {
-    runs.last().map_or(0, |run| run.positions().end)
+fn covered_position_count(runs: &[IndexRun]) -> u64 {
+    runs.last().map_or(0, |run| run.covered_range().end)
 }
 
 /// An iterator that yields, for each run, the positions that may hold the key, in order. See
@@ -406,25 +414,25 @@ pub struct KeyPositions<'a> {
 impl KeyPositions<'_> {
     /// Returns the number of leading positions that this reader covers.
     pub fn covered(&self) -> u64 {
-        covered(&self.runs)
+        covered_position_count(&self.runs)
     }
 
     /// Returns the covered positions that have not been yielded yet.
     pub fn remaining(&self) -> Range<u64> {
         let runs = &self.runs[self.pending_runs.clone()];
         match (runs.first(), runs.last()) {
-            (Some(first), Some(last)) => first.positions().start..last.positions().end,
+            (Some(first), Some(last)) => first.covered_range().start..last.covered_range().end,
             _ => 0..0,
         }
     }
 
-    fn positions(&self, run: &IndexRun) -> Result<Vec<u64>, BrokenIndex> {
+    fn read_positions_in_run(&self, run: &IndexRun) -> Result<Vec<u64>, BrokenIndex> {
         let mut positions = Vec::new();
         if let (Some(indexed), Some(bucket)) = (&self.indexed, run.bucket_of(self.hash)) {
             let path = indexed.path(run);
             run_file::read_bucket(&path, run, bucket, |(hash, offset)| {
                 if hash == self.hash {
-                    positions.push(run.position(offset));
+                    positions.push(run.global_position(offset));
                 }
             })
             .map_err(|error| file_error(&path, &error))?;
@@ -443,7 +451,7 @@ impl Iterator for KeyPositions<'_> {
         let next =
             if self.is_reversed { self.pending_runs.next_back()? } else { self.pending_runs.next()? };
         let run = *self.runs.get(next)?;
-        match self.positions(&run) {
+        match self.read_positions_in_run(&run) {
             Ok(positions) => Some(Ok(positions)),
             // A merge may have removed the run in the meantime. The next reader sees the merged run.
             Err(reason) if self.is_replaced(&run) => Some(Err(reason)),

@@ -57,7 +57,7 @@ pub enum IndexKind {
 
 #[cfg(feature = "sled")]
 impl IndexKind {
-    const fn tree(self) -> &'static str {
+    const fn tree_name(self) -> &'static str {
         match self {
             Self::Reference => "references",
             Self::Customer => "customers",

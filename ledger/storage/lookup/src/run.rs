@@ -19,7 +19,7 @@ const fn multiply_mix(value: u64) -> u64 {
 
 /// Hashes a key. This function is part of the on-disk format.
 #[inline]
-pub(crate) fn hash(key: u128) -> u32 {
+pub(crate) fn hash_key(key: u128) -> u32 {
     let half = |half: u128| u64::try_from(half & u128::from(u64::MAX)).unwrap_or(0);
     let (low, high) = (half(key), half(key >> 64));
     let mixed = multiply_mix(multiply_mix(low.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ high);
@@ -38,18 +38,18 @@ pub(crate) struct IndexRun {
 }
 
 impl IndexRun {
-    pub(crate) fn units(&self) -> u32 {
+    pub(crate) fn unit_count(&self) -> u32 {
         self.last - self.first + 1
     }
 
     /// Converts an offset within the run to a global position.
-    pub(crate) fn position(&self, offset: u32) -> u64 {
+    pub(crate) fn global_position(&self, offset: u32) -> u64 {
         u64::from(self.first) * u64::from(UNIT_POSITIONS) + u64::from(offset)
     }
 
     /// Returns the range of positions that the run covers.
-    pub(crate) fn positions(&self) -> Range<u64> {
-        self.position(0)..u64::from(self.last + 1) * u64::from(UNIT_POSITIONS)
+    pub(crate) fn covered_range(&self) -> Range<u64> {
+        self.global_position(0)..u64::from(self.last + 1) * u64::from(UNIT_POSITIONS)
     }
 
     /// Returns the bucket of a hash.
@@ -58,20 +58,20 @@ impl IndexRun {
     }
 
     /// Returns the number of buckets.
-    pub(crate) fn buckets(&self) -> u32 {
+    pub(crate) fn bucket_count(&self) -> u32 {
         self.bits.map_or(0, |bits| 1 << bits)
     }
 }
 
 /// Returns the number of bucket bits for a run with this many entries.
-pub(crate) fn bits_for(entries: usize) -> Option<u8> {
+pub(crate) fn bucket_bits_for(entries: usize) -> Option<u8> {
     let buckets = entries.div_ceil(BUCKET_ENTRIES);
     (entries > 0).then(|| u8::try_from(buckets.next_power_of_two().trailing_zeros()).unwrap_or(16).min(16))
 }
 
 /// Returns the entries of a unit as those of its run: hashed and sorted.
 pub(crate) fn sorted_by_hash(entries: &[IndexEntry]) -> Vec<HashedEntry> {
-    let pack = |(key, position): &IndexEntry| u64::from(hash(*key)) << 32 | u64::from(*position);
+    let pack = |(key, position): &IndexEntry| u64::from(hash_key(*key)) << 32 | u64::from(*position);
     let mut packed: Vec<u64> = entries.iter().map(pack).collect();
     sort_hashes(&mut packed);
     let half = |half: u64| u32::try_from(half & u64::from(u32::MAX)).unwrap_or(0);
@@ -89,18 +89,18 @@ const LIST_VERSION: u8 = 3;
 
 /// Encodes the run list.
 pub(crate) fn list_value(runs: &[IndexRun]) -> Vec<u8> {
-    cold::pack(LIST_VERSION, &runs, |bytes| checksum(&LIST_KEY, bytes))
+    cold::encode_table(LIST_VERSION, &runs, |bytes| checksum(&LIST_KEY, bytes))
 }
 
 /// Decodes the run list, if it is intact and the runs are contiguous from the first unit.
 pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
-    let runs: Vec<IndexRun> = cold::unpack(LIST_VERSION, value, |bytes| checksum(&LIST_KEY, bytes))?;
+    let runs: Vec<IndexRun> = cold::decode_table(LIST_VERSION, value, |bytes| checksum(&LIST_KEY, bytes))?;
     let mut next = 0;
     for run in &runs {
         let is_valid = run.first == next
             && run.last >= run.first
             && run.last < u32::MAX
-            && run.units() <= RUN_UNITS_MAX
+            && run.unit_count() <= RUN_UNITS_MAX
             && run.bits.is_none_or(|bits| bits <= 16);
         if !is_valid {
             return None;
@@ -114,8 +114,8 @@ pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
 pub(crate) fn runs_to_merge(runs: &[IndexRun]) -> Option<Range<usize>> {
     const FAN_IN: usize = 8;
     let last = runs.last()?;
-    let same_size_count = runs.iter().rev().take_while(|run| run.units() == last.units()).count();
-    let should_merge = same_size_count >= FAN_IN && last.units() < RUN_UNITS_MAX;
+    let same_size_count = runs.iter().rev().take_while(|run| run.unit_count() == last.unit_count()).count();
+    let should_merge = same_size_count >= FAN_IN && last.unit_count() < RUN_UNITS_MAX;
     should_merge.then(|| runs.len() - FAN_IN..runs.len())
 }
 
@@ -129,7 +129,7 @@ mod tests {
             let entries: Vec<IndexEntry> =
                 (0..count).rev().map(|position| (u128::from(position % keys), position)).collect();
             let mut expected: Vec<HashedEntry> =
-                entries.iter().map(|(key, position)| (hash(*key), *position)).collect();
+                entries.iter().map(|(key, position)| (hash_key(*key), *position)).collect();
             expected.sort_unstable();
             assert_eq!(sorted_by_hash(&entries), expected);
         }

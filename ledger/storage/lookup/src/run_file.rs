@@ -25,7 +25,7 @@ fn checksum(run: &IndexRun, bucket: u32, entries: &[u8]) -> [u8; WORD_BYTES] {
 }
 
 fn table_bytes(run: &IndexRun) -> usize {
-    (run.buckets() as usize + 1) * WORD_BYTES
+    (run.bucket_count() as usize + 1) * WORD_BYTES
 }
 
 /// Encodes a run. `entries` must be sorted.
@@ -33,7 +33,7 @@ fn encode(run: &IndexRun, entries: &[HashedEntry]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(2 * table_bytes(run) + entries.len() * ENTRY_BYTES);
     bytes.resize(table_bytes(run), 0);
     let mut rest = entries;
-    for bucket in 0..run.buckets() {
+    for bucket in 0..run.bucket_count() {
         let start = bytes.len();
         bytes.extend_from_slice(&[0; WORD_BYTES]);
         let count = rest.iter().take_while(|(hash, _)| run.bucket_of(*hash) == Some(bucket)).count();
@@ -64,24 +64,24 @@ pub(crate) fn write(path: &Path, run: &IndexRun, entries: &[HashedEntry]) -> io:
     path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
 }
 
-fn corrupt() -> io::Error {
+fn corrupt_file_error() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt")
 }
 
 /// Returns a bucket's offset and length in the file, given the table from the bucket's own number onwards.
-fn locate(run: &IndexRun, bucket: u32, table: &[u8]) -> io::Result<(u64, u64)> {
-    let ([first, end, ..], _) = table.as_chunks::<WORD_BYTES>() else { return Err(corrupt()) };
+fn locate_bucket(run: &IndexRun, bucket: u32, table: &[u8]) -> io::Result<(u64, u64)> {
+    let ([first, end, ..], _) = table.as_chunks::<WORD_BYTES>() else { return Err(corrupt_file_error()) };
     let [first, end] = [first, end].map(|count| u64::from(u32::from_le_bytes(*count)));
-    let count = end.checked_sub(first).ok_or_else(corrupt)?;
+    let count = end.checked_sub(first).ok_or_else(corrupt_file_error)?;
     let before = table_bytes(run) as u64 + u64::from(bucket) * WORD_BYTES as u64;
     Ok((before + first * ENTRY_BYTES as u64, WORD_BYTES as u64 + count * ENTRY_BYTES as u64))
 }
 
 /// Verifies a bucket and calls `visit` for each of its entries.
 fn decode(run: &IndexRun, bucket: u32, bytes: &[u8], visit: &mut impl FnMut(HashedEntry)) -> io::Result<()> {
-    let (stored, entries) = bytes.split_first_chunk::<WORD_BYTES>().ok_or_else(corrupt)?;
+    let (stored, entries) = bytes.split_first_chunk::<WORD_BYTES>().ok_or_else(corrupt_file_error)?;
     if *stored != checksum(run, bucket, entries) {
-        return Err(corrupt());
+        return Err(corrupt_file_error());
     }
     for entry in entries.as_chunks::<ENTRY_BYTES>().0 {
         let hash = u32::from_le_bytes([entry[0], entry[1], entry[2], entry[3]]);
@@ -93,9 +93,9 @@ fn decode(run: &IndexRun, bucket: u32, bytes: &[u8], visit: &mut impl FnMut(Hash
 fn read_range(file: &mut File, offset: u64, length: u64) -> io::Result<Vec<u8>> {
     // The range may come from a corrupt table, so check it before allocating.
     if offset + length > file.metadata()?.len() {
-        return Err(corrupt());
+        return Err(corrupt_file_error());
     }
-    let mut bytes = vec![0; usize::try_from(length).map_err(|_| corrupt())?];
+    let mut bytes = vec![0; usize::try_from(length).map_err(|_| corrupt_file_error())?];
     file.seek(SeekFrom::Start(offset))?;
     file.read_exact(&mut bytes)?;
     Ok(bytes)
@@ -110,21 +110,25 @@ pub(crate) fn read_bucket(
 ) -> io::Result<()> {
     let mut file = File::open(path)?;
     let table = read_range(&mut file, u64::from(bucket) * WORD_BYTES as u64, 2 * WORD_BYTES as u64)?;
-    let (offset, length) = locate(run, bucket, &table)?;
+    let (offset, length) = locate_bucket(run, bucket, &table)?;
     decode(run, bucket, &read_range(&mut file, offset, length)?, &mut visit)
 }
 
 /// Calls `visit` for each entry of a run, in order.
-pub(crate) fn read_all(path: &Path, run: &IndexRun, mut visit: impl FnMut(HashedEntry)) -> io::Result<()> {
-    if run.buckets() == 0 {
+pub(crate) fn for_each_entry(
+    path: &Path,
+    run: &IndexRun,
+    mut visit: impl FnMut(HashedEntry),
+) -> io::Result<()> {
+    if run.bucket_count() == 0 {
         return Ok(());
     }
     let bytes = std::fs::read(path)?;
-    for bucket in 0..run.buckets() {
-        let table = bytes.get(bucket as usize * WORD_BYTES..).ok_or_else(corrupt)?;
-        let (offset, length) = locate(run, bucket, table)?;
+    for bucket in 0..run.bucket_count() {
+        let table = bytes.get(bucket as usize * WORD_BYTES..).ok_or_else(corrupt_file_error)?;
+        let (offset, length) = locate_bucket(run, bucket, table)?;
         let [start, end] = [offset, offset + length].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
-        decode(run, bucket, bytes.get(start..end).ok_or_else(corrupt)?, &mut visit)?;
+        decode(run, bucket, bytes.get(start..end).ok_or_else(corrupt_file_error)?, &mut visit)?;
     }
     Ok(())
 }

@@ -10,13 +10,13 @@ use std::sync::Mutex;
 
 /// An in-memory source of units.
 #[derive(Default, Clone)]
-struct Units {
+struct TestIndexSource {
     units: Vec<Vec<IndexEntry>>,
     /// Part of every fingerprint, to simulate different ledgers.
     ledger_tag: u8,
 }
 
-impl IndexSource for Units {
+impl IndexSource for TestIndexSource {
     type Error = String;
 
     fn units(&self) -> Result<u32, String> {
@@ -34,7 +34,7 @@ impl IndexSource for Units {
     }
 }
 
-impl Units {
+impl TestIndexSource {
     /// Generates units with keys below `keys`, each at many positions. Every fifth unit is empty.
     fn random(count: u32, entries: u32, keys: u32) -> Self {
         let mut seed = 1u64;
@@ -49,7 +49,7 @@ impl Units {
         Self { units: (0..count).map(&mut unit).collect(), ledger_tag: 0 }
     }
 
-    fn positions(&self, key: u128) -> BTreeSet<u64> {
+    fn expected_positions(&self, key: u128) -> BTreeSet<u64> {
         let mut positions = BTreeSet::new();
         for (unit, entries) in (0u64..).zip(&self.units) {
             let of_key = entries.iter().filter(|(other, _)| *other == key);
@@ -60,18 +60,18 @@ impl Units {
     }
 }
 
-const KIND: IndexKind = IndexKind::Reference;
+const TEST_INDEX_KIND: IndexKind = IndexKind::Reference;
 
-fn feed(lookup: &Lookup, units: &Units) {
-    lookup.feed(KIND, units, &|| true).unwrap();
+fn update_index(lookup: &Lookup, units: &TestIndexSource) {
+    lookup.feed(TEST_INDEX_KIND, units, &|| true).unwrap();
 }
 
 /// Checks the index against the plain lists: it must return every position of a key within the range that it
 /// claims to cover.
-fn check(lookup: &Lookup, units: &Units, keys: u32) {
+fn assert_index_complete(lookup: &Lookup, units: &TestIndexSource, keys: u32) {
     for key in (0..keys).map(|key| u128::from(key) << 60) {
         for is_reversed in [false, true] {
-            let Ok(found) = lookup.find(KIND, key, is_reversed) else { return };
+            let Ok(found) = lookup.find(TEST_INDEX_KIND, key, is_reversed) else { return };
             let covered = found.covered();
             let mut returned = Vec::new();
             for positions in found {
@@ -80,7 +80,8 @@ fn check(lookup: &Lookup, units: &Units, keys: u32) {
             }
             // Another key may have the same hash, so the index may return extra positions but never fewer.
             let returned_set: BTreeSet<u64> = returned.iter().copied().collect();
-            let mut expected = units.positions(key).into_iter().filter(|position| *position < covered);
+            let mut expected =
+                units.expected_positions(key).into_iter().filter(|position| *position < covered);
             assert!(
                 expected.all(|position| returned_set.contains(&position)),
                 "positions of key {key:x} are missing"
@@ -90,8 +91,8 @@ fn check(lookup: &Lookup, units: &Units, keys: u32) {
     }
 }
 
-fn is_complete(lookup: &Lookup, units: &Units) -> bool {
-    lookup.covered(KIND) == units.units.len() as u64 * u64::from(UNIT_POSITIONS)
+fn is_complete(lookup: &Lookup, units: &TestIndexSource) -> bool {
+    lookup.covered(TEST_INDEX_KIND) == units.units.len() as u64 * u64::from(UNIT_POSITIONS)
 }
 
 proptest! {
@@ -104,17 +105,17 @@ proptest! {
     ) {
         let directory = tempfile::tempdir().unwrap();
         let mut lookup = Lookup::new(directory.path());
-        let mut units = Units::default();
+        let mut units = TestIndexSource::default();
         for (count, entries, reopens) in steps {
-            units.units.extend(Units::random(count, entries, keys).units);
-            feed(&lookup, &units);
+            units.units.extend(TestIndexSource::random(count, entries, keys).units);
+            update_index(&lookup, &units);
             if reopens {
                 drop(lookup);
                 lookup = Lookup::new(directory.path());
-                feed(&lookup, &units);
+                update_index(&lookup, &units);
             }
             prop_assert!(is_complete(&lookup, &units));
-            check(&lookup, &units, keys);
+            assert_index_complete(&lookup, &units, keys);
         }
     }
 }
@@ -123,13 +124,14 @@ proptest! {
 fn runs_merge_and_a_very_frequent_key_is_found() {
     let directory = tempfile::tempdir().unwrap();
     let lookup = Lookup::new(directory.path());
-    let mut units = Units::random(70, 40, 7);
+    let mut units = TestIndexSource::random(70, 40, 7);
     units.units[3] = (0..UNIT_POSITIONS).map(|position| (1 << 60, position)).collect();
-    feed(&lookup, &units);
+    update_index(&lookup, &units);
     assert!(is_complete(&lookup, &units));
-    let found: Vec<u64> = lookup.find(KIND, 1 << 60, false).unwrap().flat_map(Result::unwrap).collect();
+    let found: Vec<u64> =
+        lookup.find(TEST_INDEX_KIND, 1 << 60, false).unwrap().flat_map(Result::unwrap).collect();
     assert!(found.len() > 65_536);
-    check(&lookup, &units, 7);
+    assert_index_complete(&lookup, &units, 7);
 }
 
 /// Waits until no handle holds an index. sled may hold its lock briefly after closing, which would make the
@@ -143,43 +145,44 @@ fn wait_until_closed(directory: &Path) {
 #[test]
 fn index_of_a_different_ledger_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
-    let units = Units::random(9, 50, 9);
-    feed(&Lookup::new(directory.path()), &units);
-    for other in
-        [Units { ledger_tag: 1, ..units.clone() }, Units { units: units.units[..4].to_vec(), ledger_tag: 0 }]
-    {
+    let units = TestIndexSource::random(9, 50, 9);
+    update_index(&Lookup::new(directory.path()), &units);
+    for other in [
+        TestIndexSource { ledger_tag: 1, ..units.clone() },
+        TestIndexSource { units: units.units[..4].to_vec(), ledger_tag: 0 },
+    ] {
         wait_until_closed(directory.path());
         let lookup = Lookup::new(directory.path());
         assert_eq!(
-            lookup.covered(KIND),
+            lookup.covered(TEST_INDEX_KIND),
             0,
             "the index serves nothing until it is verified against the source"
         );
-        assert!(lookup.feed(KIND, &other, &|| true).is_err());
-        assert!(lookup.find(KIND, 0, false).is_err());
-        feed(&lookup, &other);
+        assert!(lookup.feed(TEST_INDEX_KIND, &other, &|| true).is_err());
+        assert!(lookup.find(TEST_INDEX_KIND, 0, false).is_err());
+        update_index(&lookup, &other);
         assert!(is_complete(&lookup, &other));
-        check(&lookup, &other, 9);
+        assert_index_complete(&lookup, &other, 9);
     }
 }
 
 #[test]
 fn deleted_directory_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
-    let units = Units::random(20, 100, 9);
-    feed(&Lookup::new(directory.path()), &units);
+    let units = TestIndexSource::random(20, 100, 9);
+    update_index(&Lookup::new(directory.path()), &units);
     fs::remove_dir_all(directory.path()).unwrap();
     let lookup = Lookup::new(directory.path());
-    feed(&lookup, &units);
+    update_index(&lookup, &units);
     assert!(is_complete(&lookup, &units));
-    check(&lookup, &units, 9);
+    assert_index_complete(&lookup, &units, 9);
 }
 
-fn files(directory: &Path) -> Vec<std::path::PathBuf> {
+fn list_files_recursively(directory: &Path) -> Vec<std::path::PathBuf> {
     let mut all = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
-        if path.is_dir() { all.extend(files(&path)) } else { all.push(path) }
+        if path.is_dir() { all.extend(list_files_recursively(&path)) } else { all.push(path) }
     }
     all.sort();
     all
@@ -187,18 +190,18 @@ fn files(directory: &Path) -> Vec<std::path::PathBuf> {
 
 /// Checks that, whatever the files contain, no position is omitted and the index is complete after two
 /// updates.
-fn assert_recovers(directory: &Path, units: &Units, keys: u32, description: &str) {
+fn assert_recovers(directory: &Path, units: &TestIndexSource, keys: u32, description: &str) {
     let lookup = Lookup::new(directory);
-    let _first = lookup.feed(KIND, units, &|| true);
-    check(&lookup, units, keys);
-    let _second = lookup.feed(KIND, units, &|| true);
-    feed(&lookup, units);
+    let _first = lookup.feed(TEST_INDEX_KIND, units, &|| true);
+    assert_index_complete(&lookup, units, keys);
+    let _second = lookup.feed(TEST_INDEX_KIND, units, &|| true);
+    update_index(&lookup, units);
     assert!(is_complete(&lookup, units), "{description}");
-    check(&lookup, units, keys);
+    assert_index_complete(&lookup, units, keys);
 }
 
-fn copy(from: &Path, to: &Path) {
-    for file in files(from) {
+fn copy_directory(from: &Path, to: &Path) {
+    for file in list_files_recursively(from) {
         let target = to.join(file.strip_prefix(from).unwrap());
         fs::create_dir_all(target.parent().unwrap()).unwrap();
         fs::copy(&file, target).unwrap();
@@ -208,15 +211,15 @@ fn copy(from: &Path, to: &Path) {
 #[test]
 fn corrupt_file_is_detected_and_index_rebuilt() {
     let origin = tempfile::tempdir().unwrap();
-    let units = Units::random(10, 300, 60);
-    feed(&Lookup::new(origin.path()), &units);
-    for (file, path) in files(origin.path()).into_iter().enumerate() {
+    let units = TestIndexSource::random(10, 300, 60);
+    update_index(&Lookup::new(origin.path()), &units);
+    for (file, path) in list_files_recursively(origin.path()).into_iter().enumerate() {
         let bytes = fs::read(&path).unwrap();
         let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         let step = (used / 24).max(1);
         for offset in (0..used).step_by(step) {
             let directory = tempfile::tempdir().unwrap();
-            copy(origin.path(), directory.path());
+            copy_directory(origin.path(), directory.path());
             let mut bytes = bytes.clone();
             for byte in bytes.iter_mut().skip(offset).take(1 + offset % 64) {
                 *byte ^= 0x40;
@@ -235,21 +238,23 @@ fn corrupt_file_is_detected_and_index_rebuilt() {
 #[test]
 fn index_resumes_after_a_crash_at_any_point() {
     let origin = tempfile::tempdir().unwrap();
-    let units = Units::random(18, 200, 30);
+    let units = TestIndexSource::random(18, 200, 30);
     let copies: Mutex<Vec<tempfile::TempDir>> = Mutex::default();
     let lookup = Lookup::new(origin.path());
     // Snapshot the disk between two units, while sled is active.
     let take_snapshot = || {
         let directory = tempfile::tempdir().unwrap();
-        copy(origin.path(), directory.path());
+        copy_directory(origin.path(), directory.path());
         copies.lock().unwrap().push(directory);
         true
     };
-    lookup.feed(KIND, &units, &take_snapshot).unwrap();
+    lookup.feed(TEST_INDEX_KIND, &units, &take_snapshot).unwrap();
     for (snapshot_index, directory) in copies.into_inner().unwrap().into_iter().enumerate() {
         if snapshot_index % 2 == 1 {
             // Simulate a torn in-flight write.
-            for path in files(directory.path()).into_iter().filter(|path| path.ends_with("db")) {
+            for path in
+                list_files_recursively(directory.path()).into_iter().filter(|path| path.ends_with("db"))
+            {
                 let file = fs::OpenOptions::new().write(true).open(path).unwrap();
                 let length = file.metadata().unwrap().len();
                 file.set_len(length - length / 7).unwrap();

@@ -10,7 +10,7 @@
 //! read. A directory may still hold unencrypted files from before it had a key; a bucket may not.
 
 use crate::bucket::Bucket;
-use crate::memory_file::{BufferedFile, Drafts, read_all};
+use crate::memory_file::{BufferedFile, TemporaryFiles, read_all};
 use crate::url::open_bucket;
 use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_keys};
 use fen_encryption::Keys;
@@ -27,7 +27,7 @@ pub fn open_archive(location: &Path) -> io::Result<Arc<dyn Disk>> {
     let (backend, keys) = if is_url(location) {
         (ArchiveBackend::Bucket(open_bucket(location)?), Some(required_keys()?))
     } else {
-        (ArchiveBackend::Directory(Arc::new(RealDisk::shared(location))), archive_keys()?)
+        (ArchiveBackend::Directory(Arc::new(RealDisk::for_shared_directory(location))), archive_keys()?)
     };
     Ok(Arc::new(ArchiveDisk::new(backend, keys)))
 }
@@ -53,13 +53,13 @@ pub(crate) enum ArchiveBackend {
 pub(crate) struct ArchiveDisk {
     backend: ArchiveBackend,
     keys: Option<Arc<Keys>>,
-    drafts: Drafts,
+    drafts: TemporaryFiles,
     /// The directories that were created in a bucket, which stores no empty ones.
     directories: Mutex<BTreeSet<PathBuf>>,
 }
 
 /// Returns the writer's number if the path is that of a temporary file.
-fn writer_of(path: &Path) -> Option<u64> {
+fn parse_writer_number(path: &Path) -> Option<u64> {
     path.file_name()?.to_str()?.strip_prefix("draft-")?.parse().ok()
 }
 
@@ -81,7 +81,12 @@ fn starts_sealed(file: &dyn File) -> io::Result<bool> {
 
 impl ArchiveDisk {
     pub(crate) fn new(backend: ArchiveBackend, keys: Option<Keys>) -> Self {
-        Self { backend, keys: keys.map(Arc::new), drafts: Drafts::default(), directories: Mutex::default() }
+        Self {
+            backend,
+            keys: keys.map(Arc::new),
+            drafts: TemporaryFiles::default(),
+            directories: Mutex::default(),
+        }
     }
 
     fn decrypt(&self, path: &Path, stored: Vec<u8>) -> io::Result<Vec<u8>> {
@@ -109,14 +114,14 @@ impl Disk for ArchiveDisk {
             }
             ArchiveBackend::Bucket(bucket) => bucket.get(path)?,
         };
-        Ok(Arc::new(BufferedFile::of(self.decrypt(path, stored)?)))
+        Ok(Arc::new(BufferedFile::from_bytes(self.decrypt(path, stored)?)))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         if let (ArchiveBackend::Directory(disk), None) = (&self.backend, &self.keys) {
             return disk.create(path);
         }
-        if writer_of(path).is_some() {
+        if parse_writer_number(path).is_some() {
             return Ok(self.drafts.create(path));
         }
         let (backend, keys, path) = (self.backend.clone(), self.keys.clone(), path.to_owned());
@@ -160,10 +165,15 @@ impl Disk for ArchiveDisk {
             return disk.rename(from, to);
         }
         let draft = self.drafts.take(from).ok_or(io::ErrorKind::NotFound)?;
-        let sealed = seal(self.keys.as_deref(), to, &draft.bytes())?;
+        let sealed = seal(self.keys.as_deref(), to, &draft.lock_bytes())?;
         match &self.backend {
             ArchiveBackend::Directory(disk) => {
-                match log_archive::put(&**disk, to, &sealed, writer_of(from).unwrap_or(0)) {
+                match log_archive::write_file_atomically(
+                    &**disk,
+                    to,
+                    &sealed,
+                    parse_writer_number(from).unwrap_or(0),
+                ) {
                     Ok(()) => Ok(()),
                     Err(ArchiveError::Io { source, .. }) => Err(source),
                     Err(error) => Err(io::Error::other(error.to_string())),
@@ -179,7 +189,7 @@ impl Disk for ArchiveDisk {
         }
         match &self.backend {
             ArchiveBackend::Directory(disk) => disk.remove(path),
-            ArchiveBackend::Bucket(_) if writer_of(path).is_some() => Ok(()),
+            ArchiveBackend::Bucket(_) if parse_writer_number(path).is_some() => Ok(()),
             ArchiveBackend::Bucket(bucket) => bucket.remove(path),
         }
     }

@@ -8,7 +8,7 @@
 //! An unreachable bucket looks like an unmounted disk: its segments are missing, and everything else works.
 
 use crate::bucket::Bucket;
-use crate::memory_file::{Drafts, read_all};
+use crate::memory_file::{TemporaryFiles, read_all};
 use crate::url::open_bucket;
 use crate::{invalid_input, required_keys};
 use fen_encryption::Keys;
@@ -20,7 +20,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-const ARCHIVE: &str = "journal/archive";
+const ARCHIVE_DIRECTORY: &str = "journal/archive";
 const URL_EXTENSION: &str = "url";
 const BLOCK_BYTES: u64 = 64 << 10;
 const SEALED_BLOCK_BYTES: u64 = BLOCK_BYTES + SEAL_OVERHEAD_BYTES;
@@ -137,32 +137,32 @@ impl File for RemoteFile {
     }
 }
 
-type Connect = Box<dyn Fn(&Path) -> io::Result<HistoryBucket> + Send + Sync>;
+type BucketConnector = Box<dyn Fn(&Path) -> io::Result<HistoryBucket> + Send + Sync>;
 
 pub(crate) struct HistoryDisk {
     local: Arc<dyn Disk>,
-    connect: Connect,
+    connect: BucketConnector,
     /// By archive directory.
     remotes: Mutex<BTreeMap<PathBuf, Arc<HistoryBucket>>>,
-    drafts: Drafts,
+    drafts: TemporaryFiles,
 }
 
 fn is_missing<T>(result: &io::Result<T>) -> bool {
     result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
 
-fn name_of(path: &Path) -> &Path {
+fn file_name_of(path: &Path) -> &Path {
     Path::new(path.file_name().unwrap_or_default())
 }
 
 impl HistoryDisk {
-    pub(crate) fn new(local: Arc<dyn Disk>, connect: Connect) -> Self {
-        Self { local, connect, remotes: Mutex::default(), drafts: Drafts::default() }
+    pub(crate) fn new(local: Arc<dyn Disk>, connect: BucketConnector) -> Self {
+        Self { local, connect, remotes: Mutex::default(), drafts: TemporaryFiles::default() }
     }
 
     /// Returns the bucket in which a directory continues, if any.
-    fn remote(&self, directory: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
-        if !directory.ends_with(ARCHIVE) {
+    fn remote_bucket_for(&self, directory: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
+        if !directory.ends_with(ARCHIVE_DIRECTORY) {
             return Ok(None);
         }
         let mut remotes = self.remotes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -180,7 +180,7 @@ impl HistoryDisk {
     }
 
     fn remote_of_file(&self, path: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
-        path.parent().map_or(Ok(None), |directory| self.remote(directory))
+        path.parent().map_or(Ok(None), |directory| self.remote_bucket_for(directory))
     }
 }
 
@@ -191,7 +191,7 @@ impl Disk for HistoryDisk {
             return local;
         }
         let Some(remote) = self.remote_of_file(path)? else { return local };
-        let name = name_of(path).to_owned();
+        let name = file_name_of(path).to_owned();
         let stored_size =
             remote.bucket.size(&name).map_err(|error| io::Error::new(io::ErrorKind::NotFound, error))?;
         Ok(Arc::new(RemoteFile { remote, name, stored_size }))
@@ -210,7 +210,7 @@ impl Disk for HistoryDisk {
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
         let local = self.local.list(directory);
-        let Some(remote) = self.remote(directory)? else { return local };
+        let Some(remote) = self.remote_bucket_for(directory)? else { return local };
         let mut names = if is_missing(&local) { Vec::new() } else { local? };
         names.extend(remote.bucket.list(Path::new("")).unwrap_or_default());
         names.sort();
@@ -220,7 +220,7 @@ impl Disk for HistoryDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         match (self.drafts.take(from), self.remote_of_file(to)?) {
-            (Some(draft), Some(remote)) => remote.upload(name_of(to), &draft.bytes()),
+            (Some(draft), Some(remote)) => remote.upload(file_name_of(to), &draft.lock_bytes()),
             (None, _) | (_, None) => self.local.rename(from, to),
         }
     }
@@ -231,7 +231,7 @@ impl Disk for HistoryDisk {
         }
         let local = self.local.remove(path);
         match self.remote_of_file(path)? {
-            Some(remote) if is_missing(&local) => remote.bucket.remove(name_of(path)),
+            Some(remote) if is_missing(&local) => remote.bucket.remove(file_name_of(path)),
             Some(_) | None => local,
         }
     }

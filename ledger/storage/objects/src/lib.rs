@@ -27,7 +27,7 @@ mod url;
 pub use archive_disk::{create_exclusive, open_archive};
 pub use bucket::Bucket;
 pub use history::{has_history_url, set_history_url, with_remote_history};
-pub use probe::{check_mount, probe};
+pub use probe::{check_mount, probe_storage_guarantees};
 pub use url::open_bucket;
 
 use fen_encryption::Keys;
@@ -37,20 +37,20 @@ use std::path::{Path, PathBuf};
 /// The environment variable that names the file with the keys of the log archive and of old history.
 pub const KEY_FILE_VARIABLE: &str = "FEN_ARCHIVE_KEY_FILE";
 
-const SCHEME: &str = "s3://";
+const S3_URL_PREFIX: &str = "s3://";
 
 /// Returns whether a location is in a bucket.
 pub fn is_url(location: &Path) -> bool {
-    location.to_str().is_some_and(|text| text.starts_with(SCHEME))
+    location.to_str().is_some_and(|text| text.starts_with(S3_URL_PREFIX))
 }
 
 /// Resolves a location that is relative to `directory`. A URL is returned unchanged.
-pub fn resolve(directory: &Path, location: &Path) -> PathBuf {
+pub fn resolve_location(directory: &Path, location: &Path) -> PathBuf {
     if is_url(location) { location.to_owned() } else { directory.join(location) }
 }
 
 /// Makes a location independent of the working directory.
-pub fn absolute(location: &Path) -> io::Result<PathBuf> {
+pub fn absolute_location(location: &Path) -> io::Result<PathBuf> {
     if is_url(location) { Ok(location.to_owned()) } else { std::path::absolute(location) }
 }
 

@@ -7,31 +7,31 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Stores a file's content when the file is synced.
-pub(crate) type Commit = Box<dyn Fn(&[u8]) -> io::Result<()> + Send + Sync>;
+pub(crate) type CommitCallback = Box<dyn Fn(&[u8]) -> io::Result<()> + Send + Sync>;
 
 #[derive(Default)]
 pub(crate) struct BufferedFile {
     bytes: Mutex<Vec<u8>>,
-    commit: Option<Commit>,
+    commit: Option<CommitCallback>,
 }
 
 impl BufferedFile {
-    pub(crate) fn of(bytes: Vec<u8>) -> Self {
+    pub(crate) fn from_bytes(bytes: Vec<u8>) -> Self {
         Self { bytes: Mutex::new(bytes), commit: None }
     }
 
-    pub(crate) fn with_commit(commit: Commit) -> Self {
+    pub(crate) fn with_commit(commit: CommitCallback) -> Self {
         Self { bytes: Mutex::default(), commit: Some(commit) }
     }
 
-    pub(crate) fn bytes(&self) -> MutexGuard<'_, Vec<u8>> {
+    pub(crate) fn lock_bytes(&self) -> MutexGuard<'_, Vec<u8>> {
         self.bytes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl File for BufferedFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let (bytes, start) = (self.bytes(), usize::try_from(offset).map_err(io::Error::other)?);
+        let (bytes, start) = (self.lock_bytes(), usize::try_from(offset).map_err(io::Error::other)?);
         let source =
             bytes.get(start..start.saturating_add(buffer.len())).ok_or(io::ErrorKind::UnexpectedEof)?;
         buffer.copy_from_slice(source);
@@ -41,20 +41,20 @@ impl File for BufferedFile {
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         self.allocate(offset + buffer.len() as u64)?;
         let start = usize::try_from(offset).map_err(io::Error::other)?;
-        self.bytes()[start..start + buffer.len()].copy_from_slice(buffer);
+        self.lock_bytes()[start..start + buffer.len()].copy_from_slice(buffer);
         Ok(())
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.commit.as_ref().map_or(Ok(()), |commit| commit(&self.bytes()))
+        self.commit.as_ref().map_or(Ok(()), |commit| commit(&self.lock_bytes()))
     }
 
     fn size(&self) -> io::Result<u64> {
-        Ok(self.bytes().len() as u64)
+        Ok(self.lock_bytes().len() as u64)
     }
 
     fn allocate(&self, size: u64) -> io::Result<()> {
-        let mut bytes = self.bytes();
+        let mut bytes = self.lock_bytes();
         let size = usize::try_from(size).map_err(io::Error::other)?.max(bytes.len());
         bytes.resize(size, 0);
         Ok(())
@@ -63,9 +63,9 @@ impl File for BufferedFile {
 
 /// Temporary files that wait for their rename. Only then is the name known to which their encryption is bound.
 #[derive(Default)]
-pub(crate) struct Drafts(Mutex<BTreeMap<PathBuf, Arc<BufferedFile>>>);
+pub(crate) struct TemporaryFiles(Mutex<BTreeMap<PathBuf, Arc<BufferedFile>>>);
 
-impl Drafts {
+impl TemporaryFiles {
     pub(crate) fn create(&self, path: &Path) -> Arc<BufferedFile> {
         let file = Arc::new(BufferedFile::default());
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned(), file.clone());

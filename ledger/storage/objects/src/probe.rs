@@ -1,6 +1,6 @@
 //! Checks that a location gives the guarantees that backups, the log archive and the fence rely on.
 //!
-//! [`probe`] tests those that one machine can observe. It cannot observe whether a synced file has left the machine, so
+//! [`probe_storage_guarantees`] tests those that one machine can observe. It cannot observe whether a synced file has left the machine, so
 //! [`check_mount`] rejects by name the file systems that emulate a directory on a bucket.
 
 use crate::archive_disk::create_exclusive;
@@ -53,7 +53,7 @@ pub(crate) fn bucket_mount(mounts: &str, directory: &Path) -> Option<&'static st
 
 /// Exercises an existing directory with a temporary file. The error names the first guarantee that it lacks.
 /// Concurrent callers need different `writer` numbers.
-pub fn probe(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), String> {
+pub fn probe_storage_guarantees(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), String> {
     let name = format!("probe-{writer}");
     let (path, draft) = (directory.join(&name), directory.join(format!("draft-{}", u64::MAX - writer)));
     let holds = |content: &[u8]| Ok(read_all(&*disk.open(&path)?)? == content);
@@ -70,14 +70,17 @@ pub fn probe(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), Strin
     // An earlier probe may have been interrupted.
     drop((disk.remove(&path), disk.remove(&draft)));
     let checked = (|| {
-        require(
+        require_guarantee(
             "read-after-write consistency",
             create_exclusive(disk, &path, b"first").and_then(|()| holds(b"first")),
         )?;
-        require("listing a new file", is_listed())?;
-        require("conditional writes", is_rejected(create_exclusive(disk, &path, b"second")))?;
-        require("replacing a file", replace())?;
-        require("deleting a file", disk.remove(&path).and_then(|()| is_listed()).map(|is_listed| !is_listed))
+        require_guarantee("listing a new file", is_listed())?;
+        require_guarantee("conditional writes", is_rejected(create_exclusive(disk, &path, b"second")))?;
+        require_guarantee("replacing a file", replace())?;
+        require_guarantee(
+            "deleting a file",
+            disk.remove(&path).and_then(|()| is_listed()).map(|is_listed| !is_listed),
+        )
     })();
     if checked.is_err() {
         drop((disk.remove(&path), disk.remove(&draft)));
@@ -85,7 +88,7 @@ pub fn probe(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), Strin
     checked
 }
 
-fn require(guarantee: &str, observed: io::Result<bool>) -> Result<(), String> {
+fn require_guarantee(guarantee: &str, observed: io::Result<bool>) -> Result<(), String> {
     match observed {
         Ok(true) => Ok(()),
         Ok(false) => Err(format!("the storage does not support {guarantee}")),

@@ -19,7 +19,7 @@ use tokio::runtime::Runtime;
 use transport::HyperTransport;
 
 /// About six seconds of retries for a server that is down. The archiver and the standby then retry in their next round.
-const RETRY: RetryConfig = RetryConfig {
+const RETRY_CONFIG: RetryConfig = RetryConfig {
     backoff: BackoffConfig {
         init_backoff: Duration::from_millis(100),
         max_backoff: Duration::from_secs(2),
@@ -86,7 +86,7 @@ fn to_io_error(error: object_store::Error) -> io::Error {
     io::Error::new(kind, error)
 }
 
-fn runtime() -> io::Result<&'static Runtime> {
+fn shared_runtime() -> io::Result<&'static Runtime> {
     static RUNTIME: OnceLock<io::Result<Runtime>> = OnceLock::new();
     let start = || {
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).thread_name("s3").enable_all().build()
@@ -99,7 +99,7 @@ fn run<T: Send + 'static>(
     request: impl Future<Output = object_store::Result<T>> + Send + 'static,
 ) -> io::Result<T> {
     let (sender, receiver) = mpsc::channel();
-    runtime()?.spawn(async move {
+    shared_runtime()?.spawn(async move {
         let _sent = sender.send(request.await);
     });
     receiver.recv().map_err(io::Error::other)?.map_err(to_io_error)
@@ -115,7 +115,7 @@ impl S3Bucket {
             .with_secret_access_key(settings.secret_key.as_str())
             .with_checksum_algorithm(Checksum::SHA256)
             .with_disable_bulk_delete(true)
-            .with_retry(RETRY)
+            .with_retry(RETRY_CONFIG)
             .with_http_connector(HyperTransport::new(settings.authority.as_deref())?);
         if let Some(token) = &settings.token {
             builder = builder.with_token(token.as_str());
@@ -123,30 +123,30 @@ impl S3Bucket {
         Ok(Self { store: builder.build().map_err(to_io_error)?, prefix: PathBuf::from(prefix) })
     }
 
-    fn target(&self, path: &Path) -> io::Result<(AmazonS3, Key)> {
+    fn store_and_key(&self, path: &Path) -> io::Result<(AmazonS3, Key)> {
         let key = Key::parse(self.prefix.join(path).to_string_lossy()).map_err(io::Error::other)?;
         Ok((self.store.clone(), key))
     }
 
     fn upload(&self, path: &Path, bytes: &[u8], mode: PutMode) -> io::Result<()> {
-        let ((store, key), payload) = (self.target(path)?, PutPayload::from(bytes.to_vec()));
+        let ((store, key), payload) = (self.store_and_key(path)?, PutPayload::from(bytes.to_vec()));
         run(async move { store.put_opts(&key, payload, mode.into()).await.map(drop) })
     }
 }
 
 impl Bucket for S3Bucket {
     fn get(&self, path: &Path) -> io::Result<Vec<u8>> {
-        let (store, key) = self.target(path)?;
+        let (store, key) = self.store_and_key(path)?;
         run(async move { store.get(&key).await?.bytes().await }).map(Vec::from)
     }
 
     fn get_range(&self, path: &Path, range: Range<u64>) -> io::Result<Vec<u8>> {
-        let (store, key) = self.target(path)?;
+        let (store, key) = self.store_and_key(path)?;
         run(async move { store.get_range(&key, range).await }).map(Vec::from)
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
-        let (store, key) = self.target(path)?;
+        let (store, key) = self.store_and_key(path)?;
         Ok(run(async move { store.head(&key).await })?.size)
     }
 
@@ -163,7 +163,7 @@ impl Bucket for S3Bucket {
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        let (store, key) = self.target(directory)?;
+        let (store, key) = self.store_and_key(directory)?;
         let listed = run(async move { store.list_with_delimiter(Some(&key)).await })?;
         let keys = listed.common_prefixes.iter().chain(listed.objects.iter().map(|object| &object.location));
         let mut names: Vec<String> = keys.filter_map(|key| key.filename().map(str::to_owned)).collect();
@@ -173,7 +173,7 @@ impl Bucket for S3Bucket {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let (store, key) = self.target(path)?;
+        let (store, key) = self.store_and_key(path)?;
         match run(async move { store.delete(&key).await }) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,

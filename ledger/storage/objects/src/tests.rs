@@ -8,10 +8,10 @@ use crate::history::{HistoryBucket, HistoryDisk};
 use crate::memory_file::read_all;
 use crate::probe::bucket_mount;
 use crate::url::parse_url;
-use crate::{create_exclusive, probe};
+use crate::{create_exclusive, probe_storage_guarantees};
 use fen_encryption::Keys;
 use fen_store::disk::{Disk, MemoryDisk};
-use fen_store::log_archive::{put, read};
+use fen_store::log_archive::{read, write_file_atomically};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
@@ -62,16 +62,16 @@ impl Bucket for MemoryBucket {
     }
 }
 
-fn keys(digit: &str) -> Keys {
+fn test_keys(digit: &str) -> Keys {
     Keys::read(&digit.repeat(64)).unwrap()
 }
 
 #[test]
 fn archive_files_are_encrypted_and_bound_to_their_path() {
     let bucket = Arc::new(MemoryBucket::default());
-    let disk = ArchiveDisk::new(ArchiveBackend::Bucket(bucket.clone()), Some(keys("1")));
+    let disk = ArchiveDisk::new(ArchiveBackend::Bucket(bucket.clone()), Some(test_keys("1")));
     let (path, other) = (Path::new("c/1/reached"), Path::new("c/2/reached"));
-    put(&disk, path, b"a customer's key", 7).unwrap();
+    write_file_atomically(&disk, path, b"a customer's key", 7).unwrap();
     assert_eq!(read(&disk, path).unwrap(), b"a customer's key");
     assert_eq!(disk.list(Path::new("c/1")).unwrap(), ["reached"]);
     let stored = bucket.get(path).unwrap();
@@ -80,7 +80,7 @@ fn archive_files_are_encrypted_and_bound_to_their_path() {
         bucket.put(other, foreign).unwrap();
         assert_eq!(read(&disk, other).unwrap(), b"");
     }
-    let stranger = ArchiveDisk::new(ArchiveBackend::Bucket(bucket), Some(keys("2")));
+    let stranger = ArchiveDisk::new(ArchiveBackend::Bucket(bucket), Some(test_keys("2")));
     assert!(read(&stranger, path).unwrap_err().to_string().contains("FEN_ARCHIVE_KEY_FILE"));
 }
 
@@ -88,9 +88,9 @@ fn archive_files_are_encrypted_and_bound_to_their_path() {
 fn a_directory_keeps_its_unencrypted_files_and_needs_the_key_for_the_others() {
     let directory: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let plain = ArchiveDisk::new(ArchiveBackend::Directory(directory.clone()), None);
-    let encrypted = ArchiveDisk::new(ArchiveBackend::Directory(directory), Some(keys("1")));
-    put(&plain, Path::new("old"), b"before", 1).unwrap();
-    put(&encrypted, Path::new("new"), b"after", 1).unwrap();
+    let encrypted = ArchiveDisk::new(ArchiveBackend::Directory(directory), Some(test_keys("1")));
+    write_file_atomically(&plain, Path::new("old"), b"before", 1).unwrap();
+    write_file_atomically(&encrypted, Path::new("new"), b"after", 1).unwrap();
     assert_eq!(read(&encrypted, Path::new("old")).unwrap(), b"before");
     assert_eq!(read(&encrypted, Path::new("new")).unwrap(), b"after");
     assert!(read(&plain, Path::new("new")).unwrap_err().to_string().contains("is encrypted"));
@@ -100,10 +100,12 @@ fn a_directory_keeps_its_unencrypted_files_and_needs_the_key_for_the_others() {
 fn the_probe_accepts_only_storage_with_conditional_writes() {
     let directory = || ArchiveBackend::Directory(Arc::new(MemoryDisk::new()));
     let bucket = ArchiveBackend::Bucket(Arc::new(MemoryBucket::default()));
-    for (backend, keys) in [(directory(), None), (directory(), Some(keys("1"))), (bucket, Some(keys("1")))] {
+    for (backend, keys) in
+        [(directory(), None), (directory(), Some(test_keys("1"))), (bucket, Some(test_keys("1")))]
+    {
         let (disk, fence) = (ArchiveDisk::new(backend, keys), Path::new("c/fence"));
         disk.create_dir(Path::new("c")).unwrap();
-        assert_eq!(probe(&disk, Path::new("c"), 1), Ok(()));
+        assert_eq!(probe_storage_guarantees(&disk, Path::new("c"), 1), Ok(()));
         create_exclusive(&disk, fence, b"north").unwrap();
         assert_eq!(
             create_exclusive(&disk, fence, b"south").unwrap_err().kind(),
@@ -113,9 +115,9 @@ fn the_probe_accepts_only_storage_with_conditional_writes() {
         assert_eq!(disk.list(Path::new("c")).unwrap(), ["fence"]);
     }
     let careless = Arc::new(MemoryBucket { ignores_conditions: true, ..MemoryBucket::default() });
-    let disk = ArchiveDisk::new(ArchiveBackend::Bucket(careless), Some(keys("1")));
+    let disk = ArchiveDisk::new(ArchiveBackend::Bucket(careless), Some(test_keys("1")));
     assert_eq!(
-        probe(&disk, Path::new("c"), 1).unwrap_err(),
+        probe_storage_guarantees(&disk, Path::new("c"), 1).unwrap_err(),
         "the storage does not support conditional writes"
     );
 }
@@ -149,13 +151,13 @@ fn old_history_is_read_from_the_bucket_at_any_offset() {
     let (archive, shared) = (Path::new("1/journal/archive"), bucket.clone());
     let disk = HistoryDisk::new(
         local.clone(),
-        Box::new(move |_url| Ok(HistoryBucket { bucket: shared.clone(), keys: keys("1") })),
+        Box::new(move |_url| Ok(HistoryBucket { bucket: shared.clone(), keys: test_keys("1") })),
     );
     disk.create_dir(archive).unwrap();
-    put(&disk, &archive.join("earlier"), b"on the disk", 1).unwrap();
-    put(&disk, Path::new("1/journal/archive.url"), b"s3://bank/history", 1).unwrap();
+    write_file_atomically(&disk, &archive.join("earlier"), b"on the disk", 1).unwrap();
+    write_file_atomically(&disk, Path::new("1/journal/archive.url"), b"s3://bank/history", 1).unwrap();
     let (path, content) = (archive.join("segment"), (0..=250).cycle().take(150_000).collect::<Vec<u8>>());
-    put(&disk, &path, &content, 1).unwrap();
+    write_file_atomically(&disk, &path, &content, 1).unwrap();
     assert_eq!(local.list(archive).unwrap(), ["earlier"]);
     assert_eq!(disk.list(archive).unwrap(), ["earlier", "segment"]);
     let file = disk.open(&path).unwrap();

@@ -1,7 +1,7 @@
 //! Opens the bucket that an `s3://` URL names.
 
 use crate::bucket::Bucket;
-use crate::{SCHEME, invalid_input};
+use crate::{S3_URL_PREFIX, invalid_input};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -32,8 +32,11 @@ pub(crate) fn parse_url(url: &Path) -> io::Result<(&str, &str)> {
             "write the URL as s3://BUCKET/PREFIX, with only letters, digits, '.', '_' and '-' between the slashes",
         )
     };
-    let rest =
-        url.to_str().and_then(|url| url.strip_prefix(SCHEME)).ok_or_else(invalid)?.trim_end_matches('/');
+    let rest = url
+        .to_str()
+        .and_then(|url| url.strip_prefix(S3_URL_PREFIX))
+        .ok_or_else(invalid)?
+        .trim_end_matches('/');
     let is_valid = |part: &str| {
         !["", ".", ".."].contains(&part)
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))

@@ -20,7 +20,7 @@ pub use crate::released::{LedgerTotals, Sum};
 
 use crate::error::ProofError;
 use crate::note::{self, PublicKey, SigningKey};
-use crate::text::{TextLines, hash, is_decimal, leaf_count, number};
+use crate::text::{TextLines, is_decimal, leaf_count, parse_decimal, parse_tree_hash};
 use crate::tree::TreeHead;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use std::fmt::Write as _;
@@ -122,13 +122,13 @@ impl Digest {
     /// # Errors
     /// Returns a [`ProofError`] if the note or the digest is invalid.
     pub fn open(note: &str, key: &PublicKey) -> Result<Self, ProofError> {
-        Self::open_at(note, 1, key)
+        Self::open_at_line(note, 1, key)
     }
 
-    pub(crate) fn open_at(note: &str, first_line: usize, key: &PublicKey) -> Result<Self, ProofError> {
+    pub(crate) fn open_at_line(note: &str, first_line: usize, key: &PublicKey) -> Result<Self, ProofError> {
         let digest = Self::parse(note::open(note, first_line, key)?, first_line)?;
         let shard = digest.origin.strip_prefix(key.name()).and_then(|rest| rest.strip_prefix("/shard/"));
-        if shard.and_then(number::<u32>).is_none() {
+        if shard.and_then(parse_decimal::<u32>).is_none() {
             return Err(ProofError::Origin { origin: digest.origin, name: key.name().to_owned() });
         }
         let unbalanced = |line: &&DigestTotals| {
@@ -157,15 +157,18 @@ impl Digest {
 
     fn parse(text: &str, first_line: usize) -> Result<Self, ProofError> {
         let mut lines = TextLines::new(text, first_line);
-        let origin = lines.take("the digest's origin", |line| (!line.is_empty()).then(|| line.to_owned()))?;
-        let size = lines.take("the number of records", leaf_count)?;
-        let root = lines.take("the root, base64 of 32 bytes", hash)?;
-        let identity = lines.take("`identity` and 16 hexadecimal digits", |line| {
+        let origin = lines
+            .parse_next_line("the digest's origin", |line| (!line.is_empty()).then(|| line.to_owned()))?;
+        let size = lines.parse_next_line("the number of records", leaf_count)?;
+        let root = lines.parse_next_line("the root, base64 of 32 bytes", parse_tree_hash)?;
+        let identity = lines.parse_next_line("`identity` and 16 hexadecimal digits", |line| {
             u64::from_str_radix(line.strip_prefix("identity ")?, 16).ok()
         })?;
-        let date =
-            lines.take("`date` and yyyy-mm-dd or none", |line| parse_date(line.strip_prefix("date ")?))?;
-        let clock = lines.take("`clock` and nanoseconds", |line| number(line.strip_prefix("clock ")?))?;
+        let date = lines.parse_next_line("`date` and yyyy-mm-dd or none", |line| {
+            parse_date(line.strip_prefix("date ")?)
+        })?;
+        let clock = lines
+            .parse_next_line("`clock` and nanoseconds", |line| parse_decimal(line.strip_prefix("clock ")?))?;
         let mut digest = Self {
             origin,
             head: TreeHead { size, root },
@@ -179,16 +182,16 @@ impl Digest {
         while !lines.is_empty() {
             let allows_state_hash = digest.totals.is_empty() && digest.books.is_none();
             let last = digest.totals.last().map(|line| line.ledger);
-            let line = lines.take(expected, |line| match line.strip_prefix("books ") {
-                Some(books) if allows_state_hash => parse_hex(books).map(Extension::Books),
+            let line = lines.parse_next_line(expected, |line| match line.strip_prefix("books ") {
+                Some(books) if allows_state_hash => parse_hex(books).map(ExtensionLine::Books),
                 Some(_) | None => parse_total(line)
                     .filter(|total| last.is_none_or(|last| last < total.ledger))
-                    .map(Extension::Total),
+                    .map(ExtensionLine::Total),
             })?;
             match line {
-                Extension::Books(books) => digest.books = Some(books),
-                Extension::Total(total) if digest.totals.len() < TOTALS_MAX => digest.totals.push(total),
-                Extension::Total(_) => return Err(ProofError::Spelling),
+                ExtensionLine::Books(books) => digest.books = Some(books),
+                ExtensionLine::Total(total) if digest.totals.len() < TOTALS_MAX => digest.totals.push(total),
+                ExtensionLine::Total(_) => return Err(ProofError::Spelling),
             }
         }
         // Reject any non-canonical encoding, such as upper-case hexadecimal digits.
@@ -196,7 +199,7 @@ impl Digest {
     }
 }
 
-enum Extension {
+enum ExtensionLine {
     Books([u8; 32]),
     Total(DigestTotals),
 }
@@ -220,8 +223,8 @@ fn parse_date(text: &str) -> Option<Option<String>> {
 
 fn parse_total(line: &str) -> Option<DigestTotals> {
     let mut fields = line.strip_prefix("total ")?.split(' ');
-    let ledger = number(fields.next()?)?;
-    let accounts = number(fields.next()?)?;
+    let ledger = parse_decimal(fields.next()?)?;
+    let accounts = parse_decimal(fields.next()?)?;
     let mut sum = || DecimalSum::parse(fields.next()?);
     let (debits_posted, credits_posted) = (sum()?, sum()?);
     let (debits_pending, credits_pending) = (sum()?, sum()?);

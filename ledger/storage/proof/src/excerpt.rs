@@ -17,13 +17,13 @@
 
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::file::{RECORD_BYTES, read_path, split, write_path};
+use crate::file::{RECORD_BYTES, read_path, split_at_blank_line, write_path};
 use crate::note::PublicKey;
-use crate::text::{TextLines, base64, from_base64, leaf_count, number};
+use crate::text::{TextLines, from_base64, leaf_count, parse_decimal, to_base64};
 use crate::tree::{NEIGHBOURS_MAX, TreeHash, check_neighbours};
 use std::fmt::Write as _;
 
-const KIND: &str = "fen/excerpt@v1";
+const EXCERPT_HEADER: &str = "fen/excerpt@v1";
 
 /// A proven excerpt of history. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,15 +41,15 @@ pub struct Excerpt {
 impl Excerpt {
     /// Returns whether a file's first line declares it to be an excerpt.
     pub fn is_one(text: &str) -> bool {
-        text.lines().next() == Some(KIND)
+        text.lines().next() == Some(EXCERPT_HEADER)
     }
 
     /// Returns the text of the file.
     pub fn to_text(&self) -> String {
-        let mut out = format!("{KIND}\nfirst {}\nrecords {}\n", self.first, self.records.len());
+        let mut out = format!("{EXCERPT_HEADER}\nfirst {}\nrecords {}\n", self.first, self.records.len());
         for record in &self.records {
             // Writing to a string cannot fail.
-            let _ = writeln!(out, "{}", base64(record));
+            let _ = writeln!(out, "{}", to_base64(record));
         }
         write_path(&self.path, &mut out);
         out + &self.note
@@ -60,18 +60,20 @@ impl Excerpt {
     /// # Errors
     /// Returns a [`ProofError`] if verification fails. The file then proves nothing.
     pub fn check(text: &str, key: &PublicKey) -> Result<(Self, Digest), ProofError> {
-        let (head, note, note_line) = split(text, 1)?;
+        let (head, note, note_line) = split_at_blank_line(text, 1)?;
         let mut lines = TextLines::new(head, 1);
-        lines.take("`fen/excerpt@v1`", |line| Some(line).filter(|line| *line == KIND))?;
-        let first = lines
-            .take("`first` and the first record's number", |line| leaf_count(line.strip_prefix("first ")?))?;
-        let count = lines.take("`records` and the record count", |line| {
-            number(line.strip_prefix("records ")?).filter(|count| (1..=NEIGHBOURS_MAX).contains(count))
+        lines
+            .parse_next_line("`fen/excerpt@v1`", |line| Some(line).filter(|line| *line == EXCERPT_HEADER))?;
+        let first = lines.parse_next_line("`first` and the first record's number", |line| {
+            leaf_count(line.strip_prefix("first ")?)
         })?;
-        let record = |_| lines.take("a record, base64 of 128 bytes", from_base64);
+        let count = lines.parse_next_line("`records` and the record count", |line| {
+            parse_decimal(line.strip_prefix("records ")?).filter(|count| (1..=NEIGHBOURS_MAX).contains(count))
+        })?;
+        let record = |_| lines.parse_next_line("a record, base64 of 128 bytes", from_base64);
         let records = (0..count).map(record).collect::<Result<Vec<[u8; RECORD_BYTES]>, _>>()?;
         let path = read_path(&mut lines)?;
-        let digest = Digest::open_at(note, note_line, key)?;
+        let digest = Digest::open_at_line(note, note_line, key)?;
         let leaves = records.iter().map(|record| TreeHash::leaf(record)).collect();
         check_neighbours(leaves, first, digest.head.size, &path, &digest.head.root)?;
         let excerpt = Self { first, records, path, note: note.to_owned() };

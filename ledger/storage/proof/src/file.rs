@@ -12,15 +12,15 @@
 use crate::digest::Digest;
 use crate::error::ProofError;
 use crate::note::PublicKey;
-use crate::text::{TextLines, base64, from_base64, hash, leaf_count};
+use crate::text::{TextLines, from_base64, leaf_count, parse_tree_hash, to_base64};
 use crate::tree::{TreeHash, check_consistency, check_inclusion};
 use std::fmt::Write as _;
 
 /// The size of a journal record, as it is hashed.
 pub const RECORD_BYTES: usize = 128;
 
-const INCLUSION: &str = "c2sp.org/tlog-proof@v1";
-const CONSISTENCY: &str = "fen/consistency-proof@v1";
+const INCLUSION_PROOF_HEADER: &str = "c2sp.org/tlog-proof@v1";
+const CONSISTENCY_PROOF_HEADER: &str = "fen/consistency-proof@v1";
 
 /// A proof that a record is in a digest's history.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -80,14 +80,14 @@ pub(crate) fn write_path(path: &[TreeHash], out: &mut String) {
 pub(crate) fn read_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, ProofError> {
     let mut path = Vec::new();
     while !lines.is_empty() {
-        path.push(lines.take("a hash, base64 of 32 bytes", hash)?);
+        path.push(lines.parse_next_line("a hash, base64 of 32 bytes", parse_tree_hash)?);
     }
     Ok(path)
 }
 
 /// Splits text at the first blank line. Returns the part before it, the rest, and the line number at which
 /// the rest starts.
-pub(crate) fn split(text: &str, first_line: usize) -> Result<(&str, &str, usize), ProofError> {
+pub(crate) fn split_at_blank_line(text: &str, first_line: usize) -> Result<(&str, &str, usize), ProofError> {
     let lines = |part: &str| first_line + part.matches('\n').count();
     let malformed =
         || ProofError::Malformed { line: lines(text), what: "a blank line, then a signed digest" };
@@ -98,22 +98,24 @@ pub(crate) fn split(text: &str, first_line: usize) -> Result<(&str, &str, usize)
 impl Inclusion {
     /// Returns the text of the file.
     pub fn to_text(&self) -> String {
-        let mut out = format!("{INCLUSION}\nextra {}\nindex {}\n", base64(&self.record), self.index);
+        let mut out =
+            format!("{INCLUSION_PROOF_HEADER}\nextra {}\nindex {}\n", to_base64(&self.record), self.index);
         write_path(&self.path, &mut out);
         out + &self.note
     }
 
     fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
-        let (head, note, note_line) = split(text, 1)?;
+        let (head, note, note_line) = split_at_blank_line(text, 1)?;
         let mut lines = TextLines::new(head, 1);
-        lines.take("the kind of proof", Some)?;
-        let record = lines.take("`extra` and the record, base64 of 128 bytes", |line| {
+        lines.parse_next_line("the kind of proof", Some)?;
+        let record = lines.parse_next_line("`extra` and the record, base64 of 128 bytes", |line| {
             from_base64(line.strip_prefix("extra ")?)
         })?;
-        let index =
-            lines.take("`index` and the record's number", |line| leaf_count(line.strip_prefix("index ")?))?;
+        let index = lines.parse_next_line("`index` and the record's number", |line| {
+            leaf_count(line.strip_prefix("index ")?)
+        })?;
         let path = read_path(&mut lines)?;
-        let digest = Digest::open_at(note, note_line, key)?;
+        let digest = Digest::open_at_line(note, note_line, key)?;
         let size = digest.head.size;
         check_inclusion(&TreeHash::leaf(&record), index, size, &path, &digest.head.root)?;
         let proof = Self { record, index, path, note: note.to_owned() };
@@ -127,23 +129,23 @@ impl Inclusion {
 impl Consistency {
     /// Returns the text of the file.
     pub fn to_text(&self) -> String {
-        let mut out = format!("{CONSISTENCY}\n");
+        let mut out = format!("{CONSISTENCY_PROOF_HEADER}\n");
         write_path(&self.path, &mut out);
         format!("{out}{}\n{}", self.older, self.newer)
     }
 
     fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
-        let (head, notes, older_line) = split(text, 1)?;
+        let (head, notes, older_line) = split_at_blank_line(text, 1)?;
         let mut lines = TextLines::new(head, 1);
-        lines.take("the kind of proof", Some)?;
+        lines.parse_next_line("the kind of proof", Some)?;
         let path = read_path(&mut lines)?;
         // A digest contains one blank line, and the next blank line ends it.
-        let (older_text, rest, signature_line) = split(notes, older_line)?;
-        let (signatures, newer, newer_line) = split(rest, signature_line)?;
+        let (older_text, rest, signature_line) = split_at_blank_line(notes, older_line)?;
+        let (signatures, newer, newer_line) = split_at_blank_line(rest, signature_line)?;
         let older = format!("{older_text}\n{signatures}");
         let proof = Self { path, older, newer: newer.to_owned() };
-        let older = Digest::open_at(&proof.older, older_line, key)?;
-        let newer = Digest::open_at(newer, newer_line, key)?;
+        let older = Digest::open_at_line(&proof.older, older_line, key)?;
+        let newer = Digest::open_at_line(newer, newer_line, key)?;
         check_successor(&older, &newer)?;
         check_consistency(&older.head, &newer.head, &proof.path)?;
         if proof.to_text() != text {
@@ -180,8 +182,8 @@ fn check_successor(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
 /// Returns a [`ProofError`] if verification fails. The file then proves nothing.
 pub fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
     match text.lines().next() {
-        Some(INCLUSION) => Inclusion::check(text, key),
-        Some(CONSISTENCY) => Consistency::check(text, key),
+        Some(INCLUSION_PROOF_HEADER) => Inclusion::check(text, key),
+        Some(CONSISTENCY_PROOF_HEADER) => Consistency::check(text, key),
         Some(line) if line.contains("/shard/") => Digest::open(text, key).map(Checked::Digest),
         Some(_) | None => Err(ProofError::UnknownKind),
     }

@@ -11,7 +11,7 @@
 //! Both key encodings match the Go module `sumdb/note`, so its tools can also sign and verify these notes.
 
 use crate::error::ProofError;
-use crate::text::{base64, from_base64};
+use crate::text::{from_base64, to_base64};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use sha2::{Digest as _, Sha256};
@@ -20,7 +20,7 @@ use sha2::{Digest as _, Sha256};
 pub const SIGNATURES_MAX: usize = 16;
 const ED25519_KIND: u8 = 1;
 const SIGNATURE_BYTES: usize = 64;
-const PRIVATE: &str = "PRIVATE+KEY+";
+const PRIVATE_KEY_PREFIX: &str = "PRIVATE+KEY+";
 
 /// The id of a key, which appears next to its name.
 type KeyId = [u8; 4];
@@ -31,7 +31,7 @@ fn key_id(name: &str, public: &[u8; 32]) -> KeyId {
     [digest[0], digest[1], digest[2], digest[3]]
 }
 
-fn hex(id: KeyId) -> String {
+fn format_key_id(id: KeyId) -> String {
     format!("{:08x}", u32::from_be_bytes(id))
 }
 
@@ -51,10 +51,10 @@ fn parse_key(text: &str) -> Option<(&str, &str, [u8; 32])> {
     (kind == ED25519_KIND && is_valid_name(name)).then_some((name, id, key))
 }
 
-fn with_kind(key: &[u8; 32]) -> String {
+fn encode_ed25519_key(key: &[u8; 32]) -> String {
     let mut bytes = [ED25519_KIND; 33];
     bytes[1..].copy_from_slice(key);
-    base64(&bytes)
+    to_base64(&bytes)
 }
 
 /// A key that verifies signatures. It can be shared publicly.
@@ -71,14 +71,14 @@ impl PublicKey {
     /// Returns [`ProofError::Key`] if the text is not a valid public key.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let text = text.trim();
-        if text.starts_with(PRIVATE) {
+        if text.starts_with(PRIVATE_KEY_PREFIX) {
             return Err(ProofError::Key {
                 what: "it is a private key; supply the public key, and keep this one secret",
             });
         }
         let message = "a public key has the form <name>+<id>+<base64>, on one line";
         let (name, id, key) = parse_key(text).ok_or(ProofError::Key { what: message })?;
-        if id != hex(key_id(name, &key)) {
+        if id != format_key_id(key_id(name, &key)) {
             return Err(ProofError::Key {
                 what: "its id does not match its name and key bytes, so it was modified",
             });
@@ -97,13 +97,13 @@ impl PublicKey {
 
     /// Returns the name and id for display.
     fn label(&self) -> String {
-        format!("{}+{}", self.name, hex(self.id()))
+        format!("{}+{}", self.name, format_key_id(self.id()))
     }
 }
 
 impl std::fmt::Display for PublicKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}+{}", self.label(), with_kind(&self.key))
+        write!(f, "{}+{}", self.label(), encode_ed25519_key(&self.key))
     }
 }
 
@@ -150,10 +150,10 @@ impl SigningKey {
     /// Returns [`ProofError::Key`] if the text is not a valid signing key.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let message = "a signing key has the form PRIVATE+KEY+<name>+<id>+<base64>, on one line";
-        let rest = text.trim().strip_prefix(PRIVATE);
+        let rest = text.trim().strip_prefix(PRIVATE_KEY_PREFIX);
         let (name, id, seed) = rest.and_then(parse_key).ok_or(ProofError::Key { what: message })?;
         let key = Self::from_seed(name, seed)?;
-        if id != hex(key.public.id()) {
+        if id != format_key_id(key.public.id()) {
             return Err(ProofError::Key {
                 what: "its id does not match its name and key bytes, so it was modified",
             });
@@ -163,7 +163,7 @@ impl SigningKey {
 
     /// Encodes the private key, for storage in a file that only the signer can read.
     pub fn to_secret_text(&self) -> String {
-        format!("{PRIVATE}{}+{}", self.public.label(), with_kind(&self.seed))
+        format!("{PRIVATE_KEY_PREFIX}{}+{}", self.public.label(), encode_ed25519_key(&self.seed))
     }
 
     /// Returns the public key that verifies this key's signatures.
@@ -180,7 +180,7 @@ impl SigningKey {
         let mut signature = Vec::with_capacity(4 + SIGNATURE_BYTES);
         signature.extend_from_slice(&self.public.id());
         signature.extend_from_slice(self.pair.sign(text.as_bytes()).as_ref());
-        format!("{text}\n— {} {}\n", self.public.name, base64(&signature))
+        format!("{text}\n— {} {}\n", self.public.name, to_base64(&signature))
     }
 }
 
@@ -229,7 +229,8 @@ pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a
     let is_match = |signature: &&Signature<'_>| signature.name == key.name && signature.id == key.id();
     let mut matching = signatures.iter().filter(is_match);
     let Some(signature) = matching.next() else {
-        let found = signatures.iter().map(|signature| format!("{}+{}", signature.name, hex(signature.id)));
+        let found =
+            signatures.iter().map(|signature| format!("{}+{}", signature.name, format_key_id(signature.id)));
         let found = found.collect::<Vec<_>>().join(", ");
         return Err(ProofError::OtherKey { wanted: key.label(), found });
     };

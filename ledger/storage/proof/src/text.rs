@@ -6,7 +6,7 @@ use crate::tree::LEAVES_MAX;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-pub(crate) fn base64(bytes: &[u8]) -> String {
+pub(crate) fn to_base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
@@ -21,15 +21,15 @@ pub(crate) fn is_decimal(text: &str) -> bool {
     digits && (text == "0" || !text.starts_with('0'))
 }
 
-pub(crate) fn number<N: std::str::FromStr>(text: &str) -> Option<N> {
+pub(crate) fn parse_decimal<N: std::str::FromStr>(text: &str) -> Option<N> {
     is_decimal(text).then(|| text.parse().ok()).flatten()
 }
 
 pub(crate) fn leaf_count(text: &str) -> Option<u64> {
-    number(text).filter(|count| *count < LEAVES_MAX)
+    parse_decimal(text).filter(|count| *count < LEAVES_MAX)
 }
 
-pub(crate) fn hash(text: &str) -> Option<TreeHash> {
+pub(crate) fn parse_tree_hash(text: &str) -> Option<TreeHash> {
     from_base64(text).map(TreeHash::new)
 }
 
@@ -51,7 +51,7 @@ impl<'a> TextLines<'a> {
     }
 
     /// Consumes the next line and parses it with `read`.
-    pub(crate) fn take<T>(
+    pub(crate) fn parse_next_line<T>(
         &mut self,
         expected: &'static str,
         read: impl FnOnce(&'a str) -> Option<T>,

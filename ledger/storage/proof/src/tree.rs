@@ -34,7 +34,7 @@ pub trait Subtrees {
 }
 
 /// Returns the largest power of two below `length`, which must be at least 2.
-fn split(length: u64) -> u64 {
+fn split_point(length: u64) -> u64 {
     assert!(length >= 2, "only a range of at least two leaves can be split");
     1 << (length - 1).ilog2()
 }
@@ -46,7 +46,7 @@ fn range_hash<S: Subtrees>(trees: &mut S, first: u64, end: u64) -> Result<TreeHa
         assert!(first.is_multiple_of(length), "a perfect subtree must start at a multiple of its length");
         return trees.whole(length.ilog2(), first >> length.ilog2());
     }
-    let middle = first + split(length);
+    let middle = first + split_point(length);
     let left = range_hash(trees, first, middle)?;
     Ok(TreeHash::node(&left, &range_hash(trees, middle, end)?))
 }
@@ -65,7 +65,7 @@ pub fn inclusion<S: Subtrees>(trees: &mut S, index: u64, size: u64) -> Result<Ve
     assert!(index < size, "the leaf must be in the tree");
     let (mut first, mut end, mut path) = (0, size, Vec::new());
     while end - first > 1 {
-        let middle = first + split(end - first);
+        let middle = first + split_point(end - first);
         if index < middle {
             path.push(range_hash(trees, middle, end)?);
             end = middle;
@@ -126,7 +126,7 @@ pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result
     // in the proof.
     let mut is_known = true;
     while rest < end - first {
-        let middle = first + split(end - first);
+        let middle = first + split_point(end - first);
         if rest <= middle - first {
             path.push(range_hash(trees, middle, end)?);
             end = middle;
@@ -163,12 +163,12 @@ impl PathCursor {
         }
         // On the right edge, skip the levels that have no sibling.
         while self.position != 0 && self.position & 1 == 0 {
-            self.up();
+            self.move_to_parent();
         }
         true
     }
 
-    fn up(&mut self) {
+    fn move_to_parent(&mut self) {
         self.position >>= 1;
         self.last >>= 1;
     }
@@ -195,7 +195,7 @@ pub fn check_inclusion(
             return Err(ProofError::PathLength);
         }
         hash = if cursor.is_left() { TreeHash::node(step, &hash) } else { TreeHash::node(&hash, step) };
-        cursor.up();
+        cursor.move_to_parent();
     }
     if cursor.last != 0 {
         return Err(ProofError::PathLength);
@@ -271,7 +271,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
     }
     let mut cursor = PathCursor { position: older.size - 1, last: newer.size - 1 };
     while cursor.position & 1 == 1 {
-        cursor.up();
+        cursor.move_to_parent();
     }
     // If the older tree is a perfect subtree, the path starts from its root, which the proof omits.
     let (start, steps) = if older.size.is_power_of_two() {
@@ -291,7 +291,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
         } else {
             new = TreeHash::node(&new, step);
         }
-        cursor.up();
+        cursor.move_to_parent();
     }
     if cursor.last != 0 {
         return Err(ProofError::PathLength);

@@ -131,7 +131,7 @@ fn segments(accounts: u32, ids: Ids) {
     let mut bytes = Vec::new();
     let encoding = median(7, || bytes = encode(black_box(&chunk), &account_ids));
     let hashing = median(7, || {
-        black_box(SegmentHash::of(&bytes));
+        black_box(SegmentHash::compute(&bytes));
     });
     let directory = tempfile::tempdir().expect("failed to create a temporary directory");
     let disk = RealDisk::open(directory.path()).expect("a disk");
@@ -143,12 +143,12 @@ fn segments(accounts: u32, ids: Ids) {
         (0..10_000).map(|_| u32::try_from(workload.below(CHUNK_RECORDS)).expect("small")).collect();
     let reading = median(5, || {
         for position in &positions {
-            black_box(segment.record(*position).expect("a record"));
+            black_box(segment.read_record(*position).expect("a record"));
         }
     });
     let opening_balance_time = median(5, || {
         for touch in chunk.touches.iter().take(10_000) {
-            black_box(segment.opening_of(touch.slot).expect("failed to read an opening balance"));
+            black_box(segment.find_account(touch.slot).expect("failed to read an opening balance"));
         }
     });
     println!(
@@ -239,7 +239,7 @@ fn bench_lookups(workload: &mut Workload, journal: &Journal, known: &[TransferId
 }
 
 fn bench_scans(journal: &Journal, workload: &Workload) {
-    let newest = Some(journal.chunks() - 1);
+    let newest = Some(journal.sealed_chunk_count() - 1);
     let filter = AccountFilter {
         debits: true,
         credits: true,
@@ -262,15 +262,17 @@ fn bench_scans(journal: &Journal, workload: &Workload) {
         balances.as_micros(),
     );
     let started = Instant::now();
-    let records =
-        journal.records(RecordNumber::ZERO).map(|found| found.expect("a record")).fold(0, |count, found| {
+    let records = journal.records_from(RecordNumber::ZERO).map(|found| found.expect("a record")).fold(
+        0,
+        |count, found| {
             black_box(found);
             count + 1
-        });
+        },
+    );
     println!("  full scan: {} ns per record", nanos_per_item(started.elapsed(), records));
     let rare = QueryFilter { user_data_64: 7, limit: 10, ..QueryFilter::default() };
     let started = Instant::now();
-    let end = journal.end();
+    let end = journal.first_unsealed_record();
     assert_eq!(journal.query_transfers(&rare, end).count(), 0, "no transfer should match");
     println!("  a query resolved by zone maps: {} us", started.elapsed().as_micros());
 }

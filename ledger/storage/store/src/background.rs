@@ -12,7 +12,7 @@ const PAUSE_THRESHOLD: Duration = Duration::from_micros(200);
 const PAUSE_MAX: Duration = Duration::from_millis(20);
 
 /// The nice value of background threads, which gives them about a tenth of a fully contended CPU.
-const NICE: i32 = 10;
+const BACKGROUND_NICE_VALUE: i32 = 10;
 
 /// Performs a write, then pauses for as long as it took, to leave the disk to other threads. Write throughput
 /// is often capped per time interval, and a thread that exhausts the quota stalls all others until the next
@@ -31,8 +31,9 @@ pub fn write_with_pauses<T>(write: impl FnOnce() -> T) -> T {
 pub fn lower_priority() {
     // On Linux this affects only the calling thread. On other systems it would affect the entire process. A
     // process started at a lower priority keeps it.
-    let has_higher_priority = || rustix::process::getpriority_process(None).is_ok_and(|nice| nice < NICE);
+    let has_higher_priority =
+        || rustix::process::getpriority_process(None).is_ok_and(|nice| nice < BACKGROUND_NICE_VALUE);
     if cfg!(target_os = "linux") && has_higher_priority() {
-        let _may_be_forbidden = rustix::process::setpriority_process(None, NICE);
+        let _may_be_forbidden = rustix::process::setpriority_process(None, BACKGROUND_NICE_VALUE);
     }
 }

@@ -2,12 +2,12 @@
 //! changed pages are written.
 //!
 //! A directory holds one file of page slots (`pages`) and small manifests that map each page to its slots. A
-//! new checkpoint (a [`Draft`]) writes the changed pages to slots that no retained generation uses, makes
+//! new checkpoint (a [`CheckpointDraft`]) writes the changed pages to slots that no retained generation uses, makes
 //! them durable, and then swaps in a manifest that references both old and new slots. A slot is never
 //! overwritten while a manifest that references it, or a reader of that manifest, exists.
 //!
 //! **Invariants**
-//! - Opening returns the last checkpoint whose [`Draft::finish`] returned, or a later one, and never a
+//! - Opening returns the last checkpoint whose [`CheckpointDraft::finish`] returned, or a later one, and never a
 //!   mixture.
 //! - Two generations are retained with all their pages. A caller that truncates the log only up to the older
 //!   one can repair a corrupt page of the newer one from this disk alone, by opening the older one and
@@ -33,14 +33,14 @@ mod page_location;
 #[cfg(test)]
 mod tests;
 
-pub use draft::Draft;
+pub use draft::CheckpointDraft;
 pub use error::CheckpointError;
 pub use generation::{Generation, PageVisitor};
 pub use marker::CorruptionMarker;
 pub use page_location::PageLocation;
 
 use crate::disk::{BLOCK_BYTES, Disk, File};
-use manifest::{Manifest, name_of, number_of};
+use manifest::{Manifest, manifest_file_name, parse_generation_number};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
@@ -89,9 +89,9 @@ impl PageStore {
     /// See [`CheckpointError`]. If the newest manifest is corrupt, [`Self::open_generation`] may be able to
     /// open the previous one.
     pub fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, CheckpointError> {
-        let numbers = Self::prepare(&disk, directory)?;
+        let numbers = Self::prepare_directory(&disk, directory)?;
         let newest = numbers.last().copied();
-        Self::open_at(disk, directory, &numbers, newest)
+        Self::open_at_generation(disk, directory, &numbers, newest)
     }
 
     /// Opens an older checkpoint instead of the newest. The next checkpoint is numbered after both.
@@ -104,33 +104,33 @@ impl PageStore {
         directory: &Path,
         number: u64,
     ) -> Result<Self, CheckpointError> {
-        let numbers = Self::prepare(&disk, directory)?;
+        let numbers = Self::prepare_directory(&disk, directory)?;
         if !numbers.contains(&number) {
-            return Err(CheckpointError::Missing { file: name_of(number) });
+            return Err(CheckpointError::Missing { file: manifest_file_name(number) });
         }
-        Self::open_at(disk, directory, &numbers, Some(number))
+        Self::open_at_generation(disk, directory, &numbers, Some(number))
     }
 
     /// Lists the generations that have a manifest, oldest first, without opening any.
     ///
     /// # Errors
     /// Returns [`CheckpointError::Disk`] if the directory cannot be listed.
-    pub fn generations(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
+    pub fn list_generations(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
         let location = directory.display().to_string();
-        let names = disk.list(directory).map_err(CheckpointError::disk(&location, "listing"))?;
-        Ok(names.iter().filter_map(|name| number_of(name)).collect())
+        let names = disk.list(directory).map_err(CheckpointError::map_disk_error(&location, "listing"))?;
+        Ok(names.iter().filter_map(|name| parse_generation_number(name)).collect())
     }
 
-    fn prepare(disk: &Arc<dyn Disk>, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
+    fn prepare_directory(disk: &Arc<dyn Disk>, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
         let location = directory.display().to_string();
-        disk.create_dir(directory).map_err(CheckpointError::disk(&location, "creating"))?;
+        disk.create_dir(directory).map_err(CheckpointError::map_disk_error(&location, "creating"))?;
         let parent = directory.parent().unwrap_or(Path::new(""));
-        disk.sync_dir(parent).map_err(CheckpointError::disk(&location, "creating"))?;
-        disk.sync_dir(directory).map_err(CheckpointError::disk(&location, "syncing"))?;
-        Self::generations(disk.as_ref(), directory)
+        disk.sync_dir(parent).map_err(CheckpointError::map_disk_error(&location, "creating"))?;
+        disk.sync_dir(directory).map_err(CheckpointError::map_disk_error(&location, "syncing"))?;
+        Self::list_generations(disk.as_ref(), directory)
     }
 
-    fn open_at(
+    fn open_at_generation(
         disk: Arc<dyn Disk>,
         directory: &Path,
         numbers: &[u64],
@@ -166,17 +166,17 @@ impl PageStore {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => disk.create(&path),
             opened => opened,
         };
-        opened.map_err(CheckpointError::disk(PAGES_NAME, "opening"))
+        opened.map_err(CheckpointError::map_disk_error(PAGES_NAME, "opening"))
     }
 
     /// Returns the checkpoint that was last opened or written. Any thread can read it for as long as it holds
     /// it.
     pub fn current(&mut self) -> Arc<Generation> {
-        self.hold()
+        self.hold_current()
     }
 
     /// Like [`Self::current`], through a shared reference.
-    pub fn hold(&self) -> Arc<Generation> {
+    pub fn hold_current(&self) -> Arc<Generation> {
         let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
         readers.retain(|reader| reader.strong_count() > 0);
         readers.push(Arc::downgrade(&self.current));
@@ -189,7 +189,7 @@ impl PageStore {
     }
 
     /// Returns the number of the current checkpoint, or zero if there is none yet.
-    pub fn generation(&self) -> u64 {
+    pub fn generation_number(&self) -> u64 {
         self.current.number()
     }
 
@@ -221,19 +221,19 @@ impl PageStore {
     ///
     /// # Errors
     /// Returns [`CheckpointError::Poisoned`] after a failed write or sync.
-    pub fn draft(&mut self) -> Result<Draft<'_>, CheckpointError> {
+    pub fn begin_draft(&mut self) -> Result<CheckpointDraft<'_>, CheckpointError> {
         if let Some(cause) = &self.poison {
             return Err(CheckpointError::Poisoned { cause: cause.clone() });
         }
-        Draft::begin(self)
+        CheckpointDraft::begin(self)
     }
 
     /// Like [`Self::draft`], but writes uncompressed pages, which release 0.1.0 can also read.
     ///
     /// # Errors
     /// Returns the same errors as [`Self::draft`].
-    pub fn uncompressed_draft(&mut self) -> Result<Draft<'_>, CheckpointError> {
-        let mut draft = self.draft()?;
+    pub fn uncompressed_draft(&mut self) -> Result<CheckpointDraft<'_>, CheckpointError> {
+        let mut draft = self.begin_draft()?;
         draft.disable_compression();
         Ok(draft)
     }
@@ -241,15 +241,15 @@ impl PageStore {
     /// Writes the next checkpoint in one call, replacing the given pages and keeping all others.
     ///
     /// # Errors
-    /// Returns the same errors as [`Draft::put`] and [`Draft::finish`].
+    /// Returns the same errors as [`CheckpointDraft::put_page`] and [`CheckpointDraft::finish`].
     pub fn write_checkpoint<'p>(
         &mut self,
         pages: impl IntoIterator<Item = (PageId, &'p [u8])>,
         header: &[u8],
     ) -> Result<u64, CheckpointError> {
-        let mut draft = self.draft()?;
+        let mut draft = self.begin_draft()?;
         for (id, page) in pages {
-            draft.put(id, page)?;
+            draft.put_page(id, page)?;
         }
         draft.finish(header)
     }
@@ -263,7 +263,7 @@ impl PageStore {
         for generation in readers.iter().chain(&self.previous).chain([&self.current]) {
             for (_, location) in generation.pages() {
                 let slot = usize::try_from(location.slot).unwrap_or(usize::MAX);
-                let end = slot + location.slots();
+                let end = slot + location.slot_count();
                 if used.len() < end {
                     used.resize(end, false);
                 }

@@ -14,8 +14,8 @@ mod contract;
 mod memory;
 mod real;
 
-pub use blocks::{BLOCK_BYTES, Blocks};
-pub use memory::{Call, Effect, InjectedFault, MemoryDisk};
+pub use blocks::{BLOCK_BYTES, BlockAlignedBuffer};
+pub use memory::{DiskCallKind, InjectedFault, InjectedFaultEffect, MemoryDisk};
 pub use real::{OpenError, RealDisk};
 
 use std::io;
@@ -54,7 +54,7 @@ pub trait File: Send + Sync {
     /// Makes all completed writes durable.
     fn sync(&self) -> io::Result<()>;
     /// Writes all of `buffer` and makes it durable before returning. The log makes one such call per commit.
-    /// A disk that supports direct I/O bypasses the page cache if buffer ([`Blocks`]), length and offset are
+    /// A disk that supports direct I/O bypasses the page cache if buffer ([`BlockAlignedBuffer`]), length and offset are
     /// block-aligned. Earlier writes to the same file do not necessarily become durable.
     fn write_durable_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(buffer, offset)?;

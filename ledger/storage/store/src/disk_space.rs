@@ -12,7 +12,7 @@ use std::time::Duration;
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The shared disk space state of the writers on one disk. Clones share all state.
-/// [`independent_handle`](Self::independent_handle) creates a handle that can be closed independently.
+/// [`clone_with_own_close_flag`](Self::independent_handle) creates a handle that can be closed independently.
 #[derive(Clone, Default, Debug)]
 pub struct DiskSpace {
     closing: Arc<AtomicBool>,
@@ -24,7 +24,7 @@ pub struct WaitGuard(Arc<AtomicUsize>);
 
 impl DiskSpace {
     /// Returns a handle to the same disk that is closed independently.
-    pub fn independent_handle(&self) -> Self {
+    pub fn clone_with_own_close_flag(&self) -> Self {
         Self { closing: Arc::default(), waiting: self.waiting.clone() }
     }
 
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn waiters_are_visible_to_all_handles_and_stop_on_close() {
         let (disk, mut remaining) = (DiskSpace::default(), 2);
-        let one = disk.independent_handle();
+        let one = disk.clone_with_own_close_flag();
         let result = one.retry_while_full(
             |_: &&str| true,
             || {

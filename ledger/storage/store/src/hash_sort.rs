@@ -4,18 +4,18 @@
 //! the same key, and a comparison sort finishes the groups that do.
 
 const DIGIT_BITS: u32 = 11;
-const DIGITS: usize = 1 << DIGIT_BITS;
+const RADIX: usize = 1 << DIGIT_BITS;
 /// The number of lower bits that the radix sort ignores.
 const IGNORED_BITS: u32 = u64::BITS - 2 * DIGIT_BITS;
 
 /// Sorts any values in ascending order, and is fastest if their upper bits are uniformly distributed.
 pub fn sort_hashes(values: &mut [u64]) {
-    if values.len() < DIGITS {
+    if values.len() < RADIX {
         return values.sort_unstable();
     }
     let mut scratch = vec![0; values.len()];
-    distribute(values, &mut scratch, IGNORED_BITS);
-    distribute(&scratch, values, IGNORED_BITS + DIGIT_BITS);
+    distribute_by_digit(values, &mut scratch, IGNORED_BITS);
+    distribute_by_digit(&scratch, values, IGNORED_BITS + DIGIT_BITS);
     let mut next = 1;
     while next < values.len() {
         if values[next - 1] > values[next] {
@@ -29,9 +29,9 @@ pub fn sort_hashes(values: &mut [u64]) {
 }
 
 /// Copies the values in the order of one digit, keeping the order of those with equal digits.
-fn distribute(source: &[u64], target: &mut [u64], shift: u32) {
+fn distribute_by_digit(source: &[u64], target: &mut [u64], shift: u32) {
     let digit = |value: &u64| usize::try_from(value >> shift & ((1 << DIGIT_BITS) - 1)).unwrap_or(0);
-    let mut positions = vec![0_usize; DIGITS];
+    let mut positions = vec![0_usize; RADIX];
     for value in source {
         positions[digit(value)] += 1;
     }

@@ -25,13 +25,13 @@ mod spans;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use key::{Key, KeyKind};
+pub(crate) use key::{IndexKey, KeyKind};
 pub(crate) use merge::{merge, next_merge_group, share_filter};
-pub(crate) use run::{Run, SegmentEntries, parse_run_name, run_name};
+pub(crate) use run::{JournalIndexRun, SegmentEntries, parse_run_name, run_name};
 
 use crate::segment::JournalError;
 use fen_book::{RecordNumber, TransferId};
-use filter::Filter;
+use filter::RunBloomFilter;
 use spans::IdSpans;
 use std::sync::Arc;
 
@@ -41,8 +41,8 @@ const FILTER_BYTES_MAX: u64 = 512 << 20;
 /// Searches every run, newest first, for records that may contain one of the ids in the given role. The
 /// callback receives the id's index in `ids` and a candidate record. An id may have several candidates, but
 /// usually has the right one or none.
-pub(crate) fn candidates(
-    runs: &[Arc<Run>],
+pub(crate) fn for_each_candidate(
+    runs: &[Arc<JournalIndexRun>],
     kind: KeyKind,
     ids: &[TransferId],
     below: RecordNumber,
@@ -53,28 +53,28 @@ pub(crate) fn candidates(
 
 fn candidates_within(
     filter_bytes_max: u64,
-    runs: &[Arc<Run>],
+    runs: &[Arc<JournalIndexRun>],
     kind: KeyKind,
     ids: &[TransferId],
     below: RecordNumber,
     mut on_candidate: impl FnMut(usize, RecordNumber),
 ) -> Result<(), JournalError> {
-    let (spans, mut filter_bytes) = (IdSpans::of(ids), 0);
-    let mut keys: Vec<Key> = Vec::new();
+    let (spans, mut filter_bytes) = (IdSpans::from_ids(ids), 0);
+    let mut keys: Vec<IndexKey> = Vec::new();
     let mut indices = Vec::new();
     // The shared filter that was probed last, and the indices that passed it.
-    let (mut shared, mut passed): (Option<&Arc<Filter>>, Vec<usize>) = (None, Vec::new());
+    let (mut shared, mut passed): (Option<&Arc<RunBloomFilter>>, Vec<usize>) = (None, Vec::new());
     for run in runs.iter().rev() {
         filter_bytes += run.filter_bytes();
         let has_filter = filter_bytes <= filter_bytes_max;
         if !has_filter {
             run.release_filter();
         }
-        if run.first() >= below || !run.intersects(kind, &spans) {
+        if run.first_record_number() >= below || !run.may_contain_ids(kind, &spans) {
             continue;
         }
         if keys.is_empty() {
-            keys.extend(ids.iter().map(|id| Key::new(kind, *id)));
+            keys.extend(ids.iter().map(|id| IndexKey::new(kind, *id)));
             passed.extend(0..keys.len());
         }
         let filter = run.shared_filter();
@@ -92,10 +92,10 @@ fn candidates_within(
             continue;
         }
         if has_filter {
-            run.filter()?.retain_candidates(&keys, &mut indices);
+            run.load_filter()?.retain_candidates(&keys, &mut indices);
         }
         for index in &indices {
-            run.candidates(keys[*index], |number| {
+            run.for_each_candidate(keys[*index], |number| {
                 if number < below {
                     on_candidate(*index, number);
                 }

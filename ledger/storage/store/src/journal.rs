@@ -27,22 +27,25 @@ mod sums;
 #[cfg(test)]
 mod tests;
 
-pub use crate::segment::{JournalError, Section};
+pub use crate::segment::{FileSection, JournalError};
 pub use archive::ArchiveOutcome;
 pub use entries::{AccountBalances, AccountTransfers, EntriesQuery};
-pub use query::{QueryTransfers, Records};
+pub use query::{QueryTransfers, SealedRecords};
 pub use sums::PastBalances;
 
 use crate::disk::Disk;
-use crate::index::{KeyKind, Run, SegmentEntries, candidates, merge, next_merge_group, share_filter};
+use crate::index::{
+    JournalIndexRun, KeyKind, SegmentEntries, for_each_candidate, merge, next_merge_group, share_filter,
+};
 use crate::segment::{
-    BLOCK_RECORDS, Segment, SegmentHash, SegmentReader, Zone, encode_and_visit, first_record, narrow, wide,
+    BLOCK_RECORDS, Segment, SegmentHash, SegmentReader, ZoneMap, encode_and_visit, first_record,
+    u32_to_usize, usize_to_u32,
 };
 use fen_book::{
     AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
     Transfer, TransferId,
 };
-use files::{Files, OpenSegments};
+use files::{JournalFiles, OpenSegments};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -62,7 +65,7 @@ pub struct FoundRecord {
 #[derive(Clone, Debug)]
 struct SegmentMeta {
     hash: SegmentHash,
-    zone: Zone,
+    zone: ZoneMap,
 }
 
 /// An immutable snapshot of the sealed segments and runs.
@@ -71,21 +74,21 @@ struct SealedSnapshot {
     /// The segments by number. An error explains why a segment is unusable.
     segments: Vec<Result<Arc<SegmentMeta>, JournalError>>,
     /// The index runs in segment order. No two cover the same segment.
-    runs: Vec<Arc<Run>>,
+    runs: Vec<Arc<JournalIndexRun>>,
     /// The reason why some segment has no run. While it is set, lookups cannot report "not found".
     unindexed: Option<JournalError>,
 }
 
 /// The sealed journal. See the module documentation.
 pub struct Journal {
-    files: Files,
+    files: JournalFiles,
     open: OpenSegments,
     sealed: RwLock<Arc<SealedSnapshot>>,
     /// Held while a chunk is sealed, so that chunks are sealed sequentially.
     sealing: Mutex<()>,
     /// Held while runs are merged.
     merging: Mutex<()>,
-    roots: Mutex<roots::Roots>,
+    roots: Mutex<roots::SegmentRootCache>,
     /// Index corruption that was repaired and has not been reported yet.
     repaired: Mutex<Vec<JournalError>>,
 }
@@ -96,17 +99,17 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Returns a record's segment and its position within that segment.
 fn locate_record(number: RecordNumber) -> (u64, u32) {
-    let records = u64::from(narrow(CHUNK_RECORDS));
+    let records = u64::from(usize_to_u32(CHUNK_RECORDS));
     (number.get() / records, u32::try_from(number.get() % records).unwrap_or(0))
 }
 
 impl Journal {
     /// Opens the journal, creating its directory if necessary. Removes files left over from a crash and
     /// rebuilds missing index runs. A corrupt or missing segment does not prevent opening; see
-    /// [`Journal::corruption`].
+    /// [`Journal::corruption_errors`].
     pub fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, JournalError> {
-        let files = Files::open(disk, directory)?;
-        let listing = files.clean()?;
+        let files = JournalFiles::open(disk, directory)?;
+        let listing = files.clean_up_and_list()?;
         let journal = Self {
             files,
             open: OpenSegments::default(),
@@ -116,8 +119,10 @@ impl Journal {
             roots: Mutex::default(),
             repaired: Mutex::default(),
         };
-        let mut sealed =
-            SealedSnapshot { segments: listing.segments(&journal.files), ..SealedSnapshot::default() };
+        let mut sealed = SealedSnapshot {
+            segments: listing.load_segment_metas(&journal.files),
+            ..SealedSnapshot::default()
+        };
         let mut errors = sealed.segments.iter().filter_map(|segment_meta| segment_meta.as_ref().err());
         if let Some(error) = errors.find(|error| error.is_unsupported_format()) {
             return Err(error.clone());
@@ -130,17 +135,17 @@ impl Journal {
                 Err(error) => return Err(error),
             }
         }
-        journal.publish(|current| *current = sealed);
+        journal.publish_snapshot(|current| *current = sealed);
         journal.index_missing_segments()?;
         Ok(journal)
     }
 
-    fn view(&self) -> Arc<SealedSnapshot> {
+    fn sealed_snapshot(&self) -> Arc<SealedSnapshot> {
         Arc::clone(&self.sealed.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Publishes a new snapshot to readers.
-    fn publish(&self, change: impl FnOnce(&mut SealedSnapshot)) {
+    fn publish_snapshot(&self, change: impl FnOnce(&mut SealedSnapshot)) {
         let mut current = self.sealed.write().unwrap_or_else(PoisonError::into_inner);
         let mut next = SealedSnapshot::clone(&current);
         change(&mut next);
@@ -153,18 +158,18 @@ impl Journal {
     }
 
     /// Returns the number of sealed chunks, which is also the number of the next chunk.
-    pub fn chunks(&self) -> u32 {
-        narrow(self.view().segments.len())
+    pub fn sealed_chunk_count(&self) -> u32 {
+        usize_to_u32(self.sealed_snapshot().segments.len())
     }
 
     /// Returns the number of the first unsealed record.
-    pub fn end(&self) -> RecordNumber {
-        first_record(self.chunks())
+    pub fn first_unsealed_record(&self) -> RecordNumber {
+        first_record(self.sealed_chunk_count())
     }
 
     /// Returns the hash of every usable segment with its number. These are the leaves of a proof.
     pub fn segment_hashes(&self) -> Vec<(u32, SegmentHash)> {
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let segment_meta = (0u32..).zip(&view.segments);
         segment_meta
             .filter_map(|(number, segment_meta)| {
@@ -175,13 +180,13 @@ impl Journal {
 
     /// Returns a segment's hash, or `None` if it is not sealed or is unusable.
     pub fn segment_hash(&self, number: u32) -> Option<SegmentHash> {
-        let view = self.view();
-        view.segments.get(wide(number))?.as_ref().ok().map(|segment_meta| segment_meta.hash)
+        let view = self.sealed_snapshot();
+        view.segments.get(u32_to_usize(number))?.as_ref().ok().map(|segment_meta| segment_meta.hash)
     }
 
     /// Returns the errors that make segments or their index unusable.
-    pub fn corruption(&self) -> Vec<JournalError> {
-        let view = self.view();
+    pub fn corruption_errors(&self) -> Vec<JournalError> {
+        let view = self.sealed_snapshot();
         view.segments
             .iter()
             .filter_map(|segment_meta| segment_meta.as_ref().err().cloned())
@@ -191,9 +196,9 @@ impl Journal {
 
     /// Reads a whole segment and verifies it against the hash in its name.
     pub fn verify_segment(&self, number: u32) -> Result<(), JournalError> {
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let segment_meta = self.segment_meta(&view, number)?;
-        self.segment_in(&view, number)?.verify(&segment_meta.hash)
+        self.segment_in_snapshot(&view, number)?.verify(&segment_meta.hash)
     }
 
     fn segment_meta<'a>(
@@ -201,36 +206,39 @@ impl Journal {
         view: &'a SealedSnapshot,
         number: u32,
     ) -> Result<&'a Arc<SegmentMeta>, JournalError> {
-        match view.segments.get(wide(number)) {
+        match view.segments.get(u32_to_usize(number)) {
             Some(segment_meta) => segment_meta.as_ref().map_err(JournalError::clone),
-            None => Err(JournalError::NotSealed { number: first_record(number), end: self.end() }),
+            None => Err(JournalError::NotSealed {
+                number: first_record(number),
+                end: self.first_unsealed_record(),
+            }),
         }
     }
 
-    fn segment_in(&self, view: &SealedSnapshot, number: u32) -> Result<Arc<Segment>, JournalError> {
+    fn segment_in_snapshot(&self, view: &SealedSnapshot, number: u32) -> Result<Arc<Segment>, JournalError> {
         let segment_meta = self.segment_meta(view, number)?;
-        self.open.get(number, || self.files.open_segment(number, &segment_meta.hash))
+        self.open.get_or_open(number, || self.files.open_segment(number, &segment_meta.hash))
     }
 
     /// Returns a sealed segment, opening it if necessary.
     pub fn segment(&self, number: u32) -> Result<Arc<Segment>, JournalError> {
-        self.segment_in(&self.view(), number)
+        self.segment_in_snapshot(&self.sealed_snapshot(), number)
     }
 
     /// Seals the next chunk, and returns once it is durable, indexed and visible. `account_ids` lists the
     /// accounts in `chunk.touches`. Sealing a chunk again is idempotent, except that it restores a lost
     /// segment.
     pub fn seal(&self, chunk: &Chunk, account_ids: &[AccountId]) -> Result<SegmentHash, JournalError> {
-        let mut entries = SegmentEntries::of(chunk.number);
+        let mut entries = SegmentEntries::for_segment(chunk.number);
         let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
             for (position, record) in (first..).zip(records) {
-                entries.add(position, record.id, record.ended_id());
+                entries.add_record_keys(position, record.id, record.ended_id());
             }
         });
-        let hash = SegmentHash::of(&bytes);
+        let hash = SegmentHash::compute(&bytes);
         let sealing = lock_ignoring_poison(&self.sealing);
-        let view = self.view();
-        match view.segments.get(wide(chunk.number)) {
+        let view = self.sealed_snapshot();
+        match view.segments.get(u32_to_usize(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
             Some(Ok(_)) => {
                 let reason = "a different segment is already sealed with this number";
@@ -246,7 +254,7 @@ impl Journal {
         }
         let segment_meta = self.write_segment(&view, chunk.number, &hash, &bytes)?;
         let run = self.files.write_segment_run(chunk.number, entries)?;
-        self.publish(|sealed| {
+        self.publish_snapshot(|sealed| {
             sealed.segments.push(Ok(Arc::new(segment_meta)));
             sealed.runs.push(run);
         });
@@ -260,20 +268,23 @@ impl Journal {
         hash: &SegmentHash,
         bytes: &[u8],
     ) -> Result<SegmentMeta, JournalError> {
-        if wide(number) > view.segments.len() {
+        if u32_to_usize(number) > view.segments.len() {
             return Err(JournalError::OutOfOrder { number, reason: "the previous segment is not sealed" });
         }
         self.files.write_segment(number, hash, bytes)?;
         self.open.evict(number);
         let segment = self.files.open_segment(number, hash)?;
-        Ok(SegmentMeta { hash: *hash, zone: segment.zone().clone() })
+        Ok(SegmentMeta { hash: *hash, zone: segment.zone_map().clone() })
     }
 
     /// Returns a segment's hash and its verified bytes, which another replica needs to install it.
     pub fn read_segment(&self, number: u32) -> Result<(SegmentHash, Vec<u8>), JournalError> {
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let segment_meta = self.segment_meta(&view, number)?;
-        Ok((segment_meta.hash, self.segment_in(&view, number)?.read_all(&segment_meta.hash)?))
+        Ok((
+            segment_meta.hash,
+            self.segment_in_snapshot(&view, number)?.read_verified_bytes(&segment_meta.hash)?,
+        ))
     }
 
     /// Durably installs and indexes a segment from another replica: either the next segment, or one that is
@@ -281,16 +292,16 @@ impl Journal {
     /// An intact segment with a different hash is not replaced.
     pub fn install_segment(&self, number: u32, hash: &SegmentHash, bytes: &[u8]) -> Result<(), JournalError> {
         let reject = |reason| JournalError::OutOfOrder { number, reason };
-        if SegmentHash::of(bytes) != *hash {
+        if SegmentHash::compute(bytes) != *hash {
             return Err(reject("its content does not match its hash"));
         }
-        if crate::segment::number_of(bytes) != Some(number) {
+        if crate::segment::parse_segment_number(bytes) != Some(number) {
             return Err(reject("its content belongs to a different segment number"));
         }
         {
             let _guard = lock_ignoring_poison(&self.sealing);
-            let view = self.view();
-            match view.segments.get(wide(number)) {
+            let view = self.sealed_snapshot();
+            match view.segments.get(u32_to_usize(number)) {
                 Some(Ok(segment_meta)) if segment_meta.hash != *hash => {
                     return Err(reject("a different segment is already sealed with this number"));
                 }
@@ -298,7 +309,7 @@ impl Journal {
                 Some(Ok(_) | Err(_)) | None => {}
             }
             let segment_meta = self.write_segment(&view, number, hash, bytes).map(Arc::new)?;
-            self.publish(|sealed| match sealed.segments.get_mut(wide(number)) {
+            self.publish_snapshot(|sealed| match sealed.segments.get_mut(u32_to_usize(number)) {
                 Some(entry) => *entry = Ok(segment_meta),
                 None => sealed.segments.push(Ok(segment_meta)),
             });
@@ -323,14 +334,14 @@ impl Journal {
 
     fn merge_due(&self, settled: u32) -> Result<bool, JournalError> {
         let _guard = lock_ignoring_poison(&self.merging);
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let Some(runs) = next_merge_group(&view.runs, settled) else { return share_filter(&view.runs) };
         let (Some(first), Some(last)) = (runs.first(), runs.last()) else { return Ok(false) };
-        let segments = *first.segments().start()..=*last.segments().end();
+        let segments = *first.segment_range().start()..=*last.segment_range().end();
         let merged = self.files.write_run(&segments, |write| merge(runs, write))?;
-        self.publish(|sealed| {
-            sealed.runs.retain(|run| !segments.contains(run.segments().start()));
-            let index = sealed.runs.partition_point(|run| run.segments().start() < segments.start());
+        self.publish_snapshot(|sealed| {
+            sealed.runs.retain(|run| !segments.contains(run.segment_range().start()));
+            let index = sealed.runs.partition_point(|run| run.segment_range().start() < segments.start());
             sealed.runs.insert(index, merged);
         });
         for run in runs {
@@ -341,27 +352,27 @@ impl Journal {
 
     /// Reads the whole index and returns any corruption found. [`Journal::repair_index`] repairs it.
     pub fn verify_index(&self) -> Vec<JournalError> {
-        self.view().runs.iter().filter_map(|run| run.verify().err()).collect()
+        self.sealed_snapshot().runs.iter().filter_map(|run| run.verify().err()).collect()
     }
 
     /// Reads the whole index and rebuilds corrupt runs from the segments. Returns the number of corrupt runs.
     /// Each is replaced atomically, so concurrent queries never miss a record.
     pub fn repair_index(&self) -> Result<u32, JournalError> {
         let _guard = lock_ignoring_poison(&self.merging);
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let mut count = 0;
         for run in &view.runs {
             let Err(error) = run.verify() else { continue };
             let mut new_runs = Vec::new();
-            for number in run.segments().clone() {
+            for number in run.segment_range().clone() {
                 new_runs.push(self.files.write_segment_run(number, self.entries_of_segment(&view, number)?)?);
             }
             // A single-segment run has already overwritten the corrupt file.
             let is_replaced = new_runs.iter().any(|new| new.path() == run.path());
-            self.publish(|sealed| {
+            self.publish_snapshot(|sealed| {
                 sealed.runs.retain(|other| !Arc::ptr_eq(other, run));
                 sealed.runs.extend(new_runs);
-                sealed.runs.sort_by_key(|run| *run.segments().start());
+                sealed.runs.sort_by_key(|run| *run.segment_range().start());
             });
             if !is_replaced {
                 self.files.remove(run.path())?;
@@ -381,11 +392,11 @@ impl Journal {
     fn index_missing_segments(&self) -> Result<(), JournalError> {
         let _guard = lock_ignoring_poison(&self.merging);
         let _sealing_guard = lock_ignoring_poison(&self.sealing);
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let mut unindexed = None;
         let mut new_runs = Vec::new();
-        for number in 0..narrow(view.segments.len()) {
-            if view.runs.iter().any(|run| run.segments().contains(&number)) {
+        for number in 0..usize_to_u32(view.segments.len()) {
+            if view.runs.iter().any(|run| run.segment_range().contains(&number)) {
                 continue;
             }
             match self.entries_of_segment(&view, number) {
@@ -393,32 +404,32 @@ impl Journal {
                 Err(error) => unindexed = Some(error),
             }
         }
-        self.publish(|sealed| {
+        self.publish_snapshot(|sealed| {
             sealed.runs.extend(new_runs);
-            sealed.runs.sort_by_key(|run| *run.segments().start());
+            sealed.runs.sort_by_key(|run| *run.segment_range().start());
             sealed.unindexed = unindexed;
         });
         Ok(())
     }
 
     fn entries_of_segment(&self, view: &SealedSnapshot, number: u32) -> Result<SegmentEntries, JournalError> {
-        let segment = self.segment_in(view, number)?;
-        let mut entries = SegmentEntries::of(number);
-        for first in (0..narrow(CHUNK_RECORDS)).step_by(BLOCK_RECORDS) {
-            let block = segment.block(first / narrow(BLOCK_RECORDS))?;
+        let segment = self.segment_in_snapshot(view, number)?;
+        let mut entries = SegmentEntries::for_segment(number);
+        for first in (0..usize_to_u32(CHUNK_RECORDS)).step_by(BLOCK_RECORDS) {
+            let block = segment.read_block(first / usize_to_u32(BLOCK_RECORDS))?;
             for (position, row) in (first..).zip(0..BLOCK_RECORDS) {
-                entries.add(position, block.id(row), block.resolved_pending_id(row));
+                entries.add_record_keys(position, block.id(row), block.resolved_pending_id(row));
             }
         }
         Ok(entries)
     }
 
     /// Returns the record with this number.
-    pub fn record(&self, number: RecordNumber) -> Result<Transfer, JournalError> {
+    pub fn read_record(&self, number: RecordNumber) -> Result<Transfer, JournalError> {
         let (segment, position) = locate_record(number);
-        let segment =
-            u32::try_from(segment).map_err(|_| JournalError::NotSealed { number, end: self.end() })?;
-        self.segment(segment)?.record(position)
+        let segment = u32::try_from(segment)
+            .map_err(|_| JournalError::NotSealed { number, end: self.first_unsealed_record() })?;
+        self.segment(segment)?.read_record(position)
     }
 
     /// Returns the transfer with this id, or its burned id marker. Use `record.is_transfer()` to distinguish
@@ -440,45 +451,49 @@ impl Journal {
         below: RecordNumber,
         ids: &[TransferId],
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find(KeyKind::Id, ids, below)
+        self.find_by_key(KeyKind::Id, ids, below)
     }
 
     /// Returns the post, void or expiry that resolved a pending transfer.
-    pub fn resolution(&self, pending_id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
-        Ok(self.resolutions(&[pending_id])?.pop().map(|(_, found)| found))
+    pub fn find_resolution(&self, pending_id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
+        Ok(self.find_resolutions(&[pending_id])?.pop().map(|(_, found)| found))
     }
 
     /// Finds the records that resolved these pending transfers. The result has the same form as that of
     /// [`Journal::find_transfers`].
-    pub fn resolutions(&self, pending_ids: &[TransferId]) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
+    pub fn find_resolutions(
+        &self,
+        pending_ids: &[TransferId],
+    ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
         self.resolutions_before(RecordNumber::MAX, pending_ids)
     }
 
-    /// Like [`Journal::resolutions`], limited to records before `below`.
+    /// Like [`Journal::find_resolutions`], limited to records before `below`.
     pub fn resolutions_before(
         &self,
         below: RecordNumber,
         pending_ids: &[TransferId],
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find(KeyKind::PendingId, pending_ids, below)
+        self.find_by_key(KeyKind::PendingId, pending_ids, below)
     }
 
-    fn find(
+    fn find_by_key(
         &self,
         kind: KeyKind,
         ids: &[TransferId],
         below: RecordNumber,
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        let mut view = self.view();
+        let mut view = self.sealed_snapshot();
         let mut hits: Vec<(RecordNumber, usize)> = Vec::new();
-        let result = candidates(&view.runs, kind, ids, below, |index, number| hits.push((number, index)));
+        let result =
+            for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)));
         if let Err(error) = result {
             if !error.is_corruption() || self.repair_index()? == 0 {
                 return Err(error);
             }
-            view = self.view();
+            view = self.sealed_snapshot();
             hits.clear();
-            candidates(&view.runs, kind, ids, below, |index, number| hits.push((number, index)))?;
+            for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)))?;
         }
         // Sort by record number, so that adjacent records share one block read.
         hits.sort_unstable();
@@ -492,7 +507,7 @@ impl Journal {
             }
             let reader = match &mut reader {
                 Some(reader) => reader,
-                None => reader.insert(SegmentReader::new(self.segment_in(&view, segment)?)),
+                None => reader.insert(SegmentReader::new(self.segment_in_snapshot(&view, segment)?)),
             };
             let record = match kind {
                 KeyKind::Id => reader.record_with_id(position, ids[index])?,
@@ -516,7 +531,7 @@ impl Journal {
         newest_chunk: Option<u32>,
         filter: &AccountFilter,
     ) -> AccountTransfers<'_> {
-        AccountTransfers::new(self, EntriesQuery::all(slot, newest_chunk, filter))
+        AccountTransfers::new(self, EntriesQuery::over_all_records(slot, newest_chunk, filter))
     }
 
     /// Like [`Journal::account_transfers`], with the account's balances after each transfer.
@@ -526,7 +541,7 @@ impl Journal {
         newest_chunk: Option<u32>,
         filter: &AccountFilter,
     ) -> AccountBalances<'_> {
-        self.account_entries(EntriesQuery::all(slot, newest_chunk, filter))
+        self.account_entries(EntriesQuery::over_all_records(slot, newest_chunk, filter))
     }
 
     /// Like [`Journal::account_balances`], limited to a range of records.
@@ -554,7 +569,7 @@ impl Journal {
         &self,
         timestamp: Timestamp,
     ) -> Result<RecordNumber, (JournalError, Range<RecordNumber>)> {
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let zone = |index: usize| {
             view.segments.get(index)?.as_ref().ok().map(|segment_meta| &segment_meta.zone.timestamps)
         };
@@ -566,18 +581,20 @@ impl Journal {
         let end = (begin..count).find(|index| zone(*index).is_some()).unwrap_or(count);
         let is_in_readable_segment =
             begin == end || zone(end).is_some_and(|timestamps| timestamps.min < timestamp);
-        let number = narrow(if is_in_readable_segment { end } else { begin });
-        if wide(number) == count || zone(wide(number)).is_some_and(|timestamps| timestamps.min >= timestamp) {
+        let number = usize_to_u32(if is_in_readable_segment { end } else { begin });
+        if u32_to_usize(number) == count
+            || zone(u32_to_usize(number)).is_some_and(|timestamps| timestamps.min >= timestamp)
+        {
             return Ok(first_record(number));
         }
-        let segment = self.segment_in(&view, number).map_err(|error| {
-            let end_segment = narrow(if is_in_readable_segment { end + 1 } else { end });
+        let segment = self.segment_in_snapshot(&view, number).map_err(|error| {
+            let end_segment = usize_to_u32(if is_in_readable_segment { end + 1 } else { end });
             (error, first_record(number)..first_record(end_segment))
         })?;
         let record = |position: u32| RecordNumber::new(first_record(number).get() + u64::from(position));
         segment.position_at_timestamp(timestamp).map(record).map_err(|error| {
-            let first = segment.block_at_timestamp(timestamp) * narrow(BLOCK_RECORDS);
-            (error, record(first)..record(first + narrow(BLOCK_RECORDS)))
+            let first = segment.block_at_timestamp(timestamp) * usize_to_u32(BLOCK_RECORDS);
+            (error, record(first)..record(first + usize_to_u32(BLOCK_RECORDS)))
         })
     }
 
@@ -598,7 +615,7 @@ impl Journal {
     }
 
     /// Returns every sealed record from `from` onwards, in order. Used for audits, exports and feeds.
-    pub fn records(&self, from: RecordNumber) -> Records<'_> {
-        Records::new(self, from)
+    pub fn records_from(&self, from: RecordNumber) -> SealedRecords<'_> {
+        SealedRecords::new(self, from)
     }
 }

@@ -18,9 +18,9 @@ use thiserror::Error;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 const MAGIC: [u8; 8] = *b"FENLOGAR";
-const VERSION: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 /// The size of the file header.
-pub const HEADER_BYTES: usize = size_of::<Header>();
+pub const HEADER_BYTES: usize = size_of::<ArchiveFileHeader>();
 const ENTRY_BYTES: usize = size_of::<EntryHeader>();
 /// The maximum size of a file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -64,7 +64,7 @@ impl LogRange {
 
 /// An entry of a group's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Entry<'a> {
+pub struct ArchivedLogEntry<'a> {
     /// The entry's log index.
     pub index: u64,
     /// The term in which it was proposed.
@@ -99,7 +99,9 @@ pub enum ArchiveError {
         reason: &'static str,
     },
     /// The file was written by a newer release.
-    #[error("{file} has format {version}, but this release supports {VERSION}: install the newer release")]
+    #[error(
+        "{file} has format {version}, but this release supports {FORMAT_VERSION}: install the newer release"
+    )]
     NewerFormat {
         /// The file's path.
         file: String,
@@ -110,7 +112,7 @@ pub enum ArchiveError {
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-struct Header {
+struct ArchiveFileHeader {
     magic: [u8; 8],
     version: u32,
     /// The checksum of this header, calculated with this field set to zero.
@@ -146,12 +148,12 @@ struct EntryHeader {
 
 const _: () = assert!(ENTRY_BYTES == 48);
 
-impl Header {
+impl ArchiveFileHeader {
     fn calculate_checksum(self) -> u32 {
         crc32c::crc32c(Self { checksum: 0, ..self }.as_bytes())
     }
 
-    fn range(&self) -> LogRange {
+    fn log_range(&self) -> LogRange {
         LogRange { first: self.first, last: self.last, time: self.time, bytes: self.bytes }
     }
 
@@ -163,7 +165,7 @@ impl Header {
         if header.magic != MAGIC {
             return Err(corrupt("it does not start with the log archive magic number"));
         }
-        if header.version > VERSION {
+        if header.version > FORMAT_VERSION {
             return Err(ArchiveError::NewerFormat { file: file.to_owned(), version: header.version });
         }
         if header.checksum != header.calculate_checksum() {
@@ -186,7 +188,7 @@ impl EntryHeader {
 ///
 /// # Panics
 /// Panics if `entries` is empty or has a gap.
-pub fn encode(owner: LogOwner, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
+pub fn encode(owner: LogOwner, entries: &[ArchivedLogEntry<'_>]) -> (LogRange, Vec<u8>) {
     encode_after(owner, None, entries)
 }
 
@@ -197,7 +199,7 @@ pub fn encode(owner: LogOwner, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
 pub fn encode_after(
     owner: LogOwner,
     previous: Option<NonZeroU64>,
-    entries: &[Entry<'_>],
+    entries: &[ArchivedLogEntry<'_>],
 ) -> (LogRange, Vec<u8>) {
     let first = entries.first().expect("a log range must not be empty").index;
     let mut bytes = vec![0; HEADER_BYTES];
@@ -221,9 +223,9 @@ pub fn encode_after(
         bytes.extend_from_slice(entry_header.as_bytes());
         bytes.extend_from_slice(entry.body);
     }
-    let header = Header {
+    let header = ArchiveFileHeader {
         magic: MAGIC,
-        version: VERSION,
+        version: FORMAT_VERSION,
         checksum: 0,
         cluster: owner.cluster.to_be_bytes(),
         first,
@@ -234,9 +236,9 @@ pub fn encode_after(
         entries: checksums,
         previous: previous.map_or(0, NonZeroU64::get),
     };
-    let header = Header { checksum: header.calculate_checksum(), ..header };
+    let header = ArchiveFileHeader { checksum: header.calculate_checksum(), ..header };
     bytes[..HEADER_BYTES].copy_from_slice(header.as_bytes());
-    (header.range(), bytes)
+    (header.log_range(), bytes)
 }
 
 /// Decodes the entries of a file. `file` is its name, for error messages.
@@ -247,9 +249,9 @@ pub fn decode<'a>(
     owner: LogOwner,
     bytes: &'a [u8],
     file: &str,
-) -> Result<(LogRange, Vec<Entry<'a>>), ArchiveError> {
+) -> Result<(LogRange, Vec<ArchivedLogEntry<'a>>), ArchiveError> {
     let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
-    let header = Header::read(bytes, owner, file)?;
+    let header = ArchiveFileHeader::read(bytes, owner, file)?;
     if header.bytes != bytes.len() as u64 {
         return Err(corrupt("its length does not match its header"));
     }
@@ -264,21 +266,25 @@ pub fn decode<'a>(
         }
         checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
         let EntryHeader { term, timestamp, time, kind, .. } = entry_header;
-        entries.push(Entry { index, term, kind, timestamp, time, body });
+        entries.push(ArchivedLogEntry { index, term, kind, timestamp, time, body });
         rest = remaining;
     }
     if !rest.is_empty() || checksums != header.entries {
         return Err(corrupt("its entries do not match its header"));
     }
-    Ok((header.range(), entries))
+    Ok((header.log_range(), entries))
 }
 
 /// The digest that [`encode_after`] recorded; `None` if the file has no link, as in releases up to 0.3.0.
 ///
 /// # Errors
 /// The header is corrupt.
-pub fn previous(owner: LogOwner, bytes: &[u8], file: &str) -> Result<Option<NonZeroU64>, ArchiveError> {
-    Ok(NonZeroU64::new(Header::read(bytes, owner, file)?.previous))
+pub fn read_previous_digest(
+    owner: LogOwner,
+    bytes: &[u8],
+    file: &str,
+) -> Result<Option<NonZeroU64>, ArchiveError> {
+    Ok(NonZeroU64::new(ArchiveFileHeader::read(bytes, owner, file)?.previous))
 }
 
 fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
@@ -293,7 +299,12 @@ fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
 ///
 /// # Errors
 /// Returns an error if an I/O operation fails.
-pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<(), ArchiveError> {
+pub fn write_file_atomically(
+    disk: &dyn Disk,
+    path: &Path,
+    bytes: &[u8],
+    writer: u64,
+) -> Result<(), ArchiveError> {
     let to_error = io_error_at(path);
     let directory = path.parent().unwrap_or(Path::new(""));
     let temp_path = directory.join(format!("draft-{writer}"));
@@ -375,7 +386,7 @@ pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<Log
         Ok((size, bytes))
     };
     let (size, bytes) = read().map_err(io_error_at(path))?;
-    let range = Header::read(&bytes, owner, &name)?.range();
+    let range = ArchiveFileHeader::read(&bytes, owner, &name)?.log_range();
     if range.bytes != size {
         let reason = "its length does not match its header";
         return Err(ArchiveError::Corrupt { file: name, reason });
@@ -385,7 +396,7 @@ pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<Log
 
 /// Returns the directory for a range. Ranges are grouped by their first index so that no directory grows
 /// without bound.
-pub fn directory_of(first: u64) -> PathBuf {
+pub fn range_directory(first: u64) -> PathBuf {
     PathBuf::from(format!("{:012}", first >> DIRECTORY_BITS))
 }
 
@@ -395,71 +406,86 @@ const DIRECTORY_BITS: u32 = 16;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::{Call, Effect, InjectedFault, MemoryDisk};
+    use crate::disk::{DiskCallKind, InjectedFault, InjectedFaultEffect, MemoryDisk};
 
-    const OWNER: LogOwner = LogOwner { cluster: 0x00c0_ffee, group: 3 };
+    const SAMPLE_OWNER: LogOwner = LogOwner { cluster: 0x00c0_ffee, group: 3 };
 
-    fn entries(bodies: &[Vec<u8>]) -> Vec<Entry<'_>> {
-        let entry =
-            |(index, body)| Entry { index, term: 2, kind: 2, timestamp: 70 + index, time: 90 - index, body };
+    fn sample_entries(bodies: &[Vec<u8>]) -> Vec<ArchivedLogEntry<'_>> {
+        let entry = |(index, body)| ArchivedLogEntry {
+            index,
+            term: 2,
+            kind: 2,
+            timestamp: 70 + index,
+            time: 90 - index,
+            body,
+        };
         (7..).zip(bodies.iter().map(Vec::as_slice)).map(entry).collect()
     }
 
-    fn bodies() -> Vec<Vec<u8>> {
+    fn sample_bodies() -> Vec<Vec<u8>> {
         vec![b"a payment".to_vec(), Vec::new(), vec![9; 70]]
     }
 
     #[test]
     fn files_round_trip_and_are_identical_for_all_writers() {
-        let bodies = bodies();
-        let entries = entries(&bodies);
-        let (range, bytes) = encode(OWNER, &entries);
+        let bodies = sample_bodies();
+        let entries = sample_entries(&bodies);
+        let (range, bytes) = encode(SAMPLE_OWNER, &entries);
         assert_eq!(range, LogRange { first: 7, last: 9, time: 83, bytes: 80 + 3 * 48 + 79 });
         assert_eq!(range.name(), "0000000000000007-0000000000000009.log");
         assert_eq!(LogRange::parse_name(&range.name()), Some((7, 9)));
         for invalid_name in ["draft-1", "7-6.log", "a-9.log", "7.log", "7-9"] {
             assert_eq!(LogRange::parse_name(invalid_name), None, "{invalid_name}");
         }
-        assert_eq!(decode(OWNER, &bytes, "file").unwrap(), (range, entries.clone()));
+        assert_eq!(decode(SAMPLE_OWNER, &bytes, "file").unwrap(), (range, entries.clone()));
 
         let (disk, path) = (MemoryDisk::new(), Path::new("file"));
         for writer in 1..=2 {
-            put(&disk, path, &encode(OWNER, &entries).1, writer).unwrap();
+            write_file_atomically(&disk, path, &encode(SAMPLE_OWNER, &entries).1, writer).unwrap();
             assert_eq!(read(&disk, path).unwrap(), bytes);
         }
-        assert_eq!(read_summary(&disk, path, OWNER).unwrap(), range);
-        let other_group = LogOwner { group: 4, ..OWNER };
+        assert_eq!(read_summary(&disk, path, SAMPLE_OWNER).unwrap(), range);
+        let other_group = LogOwner { group: 4, ..SAMPLE_OWNER };
         assert!(
             read_summary(&disk, path, other_group).unwrap_err().to_string().contains("another group's log")
         );
-        assert!(read_summary(&disk, Path::new("none"), OWNER).unwrap_err().to_string().starts_with("none: "));
+        assert!(
+            read_summary(&disk, Path::new("none"), SAMPLE_OWNER)
+                .unwrap_err()
+                .to_string()
+                .starts_with("none: ")
+        );
     }
 
     #[test]
     fn a_link_changes_neither_the_format_version_nor_the_entries() {
-        let bodies = bodies();
-        let (entries, link) = (entries(&bodies), NonZeroU64::new(77));
-        let ((_, plain), (_, linked)) = (encode(OWNER, &entries), encode_after(OWNER, link, &entries));
-        assert_eq!(previous(OWNER, &plain, "file").unwrap(), None);
-        assert_eq!(previous(OWNER, &linked, "file").unwrap(), link);
+        let bodies = sample_bodies();
+        let (entries, link) = (sample_entries(&bodies), NonZeroU64::new(77));
+        let ((_, plain), (_, linked)) =
+            (encode(SAMPLE_OWNER, &entries), encode_after(SAMPLE_OWNER, link, &entries));
+        assert_eq!(read_previous_digest(SAMPLE_OWNER, &plain, "file").unwrap(), None);
+        assert_eq!(read_previous_digest(SAMPLE_OWNER, &linked, "file").unwrap(), link);
         assert_eq!(plain[..12], linked[..12]);
-        assert_eq!(decode(OWNER, &linked, "file").unwrap(), decode(OWNER, &plain, "file").unwrap());
+        assert_eq!(
+            decode(SAMPLE_OWNER, &linked, "file").unwrap(),
+            decode(SAMPLE_OWNER, &plain, "file").unwrap()
+        );
     }
 
     #[test]
     fn every_truncation_and_bit_flip_is_detected() {
-        let bodies = bodies();
-        let (_, bytes) = encode(OWNER, &entries(&bodies));
+        let bodies = sample_bodies();
+        let (_, bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
         for length in 0..bytes.len() {
-            assert!(decode(OWNER, &bytes[..length], "file").is_err(), "truncated at {length}");
+            assert!(decode(SAMPLE_OWNER, &bytes[..length], "file").is_err(), "truncated at {length}");
         }
         let extended = [&bytes[..], &[0]].concat();
-        assert!(decode(OWNER, &extended, "file").is_err());
+        assert!(decode(SAMPLE_OWNER, &extended, "file").is_err());
         for offset in 0..bytes.len() {
             for bit in 0..8 {
                 let mut changed = bytes.clone();
                 changed[offset] ^= 1 << bit;
-                let error = decode(OWNER, &changed, "file").unwrap_err().to_string();
+                let error = decode(SAMPLE_OWNER, &changed, "file").unwrap_err().to_string();
                 assert!(error.starts_with("file "), "byte {offset}, bit {bit}: {error}");
             }
         }
@@ -467,25 +493,29 @@ mod tests {
 
     #[test]
     fn newer_format_is_not_reported_as_corruption() {
-        let bodies = bodies();
-        let (_, mut bytes) = encode(OWNER, &entries(&bodies));
+        let bodies = sample_bodies();
+        let (_, mut bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
         bytes[8] = 2;
-        let error = decode(OWNER, &bytes, "file").unwrap_err().to_string();
+        let error = decode(SAMPLE_OWNER, &bytes, "file").unwrap_err().to_string();
         assert!(error.contains("install the newer release"), "{error}");
     }
 
     /// Mounted object storage rejects every rename.
     #[test]
     fn file_is_written_in_place_if_rename_fails() {
-        let bodies = bodies();
-        let (range, bytes) = encode(OWNER, &entries(&bodies));
+        let bodies = sample_bodies();
+        let (range, bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
         let (disk, path) = (MemoryDisk::new(), Path::new("file"));
         for writer in 1..=2 {
             // Creating the temporary file succeeds, and the rename fails.
-            disk.fail(InjectedFault { call: Some(Call::Name), after: 1, effect: Effect::Fail });
-            put(&disk, path, &bytes, writer).unwrap();
-            disk.crash(writer);
-            assert_eq!(read_summary(&disk, path, OWNER).unwrap(), range);
+            disk.inject_fault(InjectedFault {
+                call: Some(DiskCallKind::Name),
+                after: 1,
+                effect: InjectedFaultEffect::Fail,
+            });
+            write_file_atomically(&disk, path, &bytes, writer).unwrap();
+            disk.simulate_power_loss(writer);
+            assert_eq!(read_summary(&disk, path, SAMPLE_OWNER).unwrap(), range);
         }
     }
 
@@ -493,20 +523,22 @@ mod tests {
     /// be retried.
     #[test]
     fn put_is_atomic() {
-        let bodies = bodies();
-        let (range, bytes) = encode(OWNER, &entries(&bodies));
+        let bodies = sample_bodies();
+        let (range, bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
         for after in 0..8 {
-            for effect in [Effect::Fail, Effect::Tear(after), Effect::Halt] {
+            for effect in
+                [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after), InjectedFaultEffect::Halt]
+            {
                 let (disk, path) = (MemoryDisk::new(), Path::new("file"));
-                disk.fail(InjectedFault { call: None, after, effect });
-                let succeeded = put(&disk, path, &bytes, 1).is_ok();
-                disk.crash(after * 31);
-                match read_summary(&disk, path, OWNER) {
+                disk.inject_fault(InjectedFault { call: None, after, effect });
+                let succeeded = write_file_atomically(&disk, path, &bytes, 1).is_ok();
+                disk.simulate_power_loss(after * 31);
+                match read_summary(&disk, path, SAMPLE_OWNER) {
                     Ok(found) => assert_eq!((found, read(&disk, path).unwrap()), (range, bytes.clone())),
                     Err(error) => assert!(!succeeded, "after {after}, {effect:?}: {error}"),
                 }
-                put(&disk, path, &bytes, 1).unwrap();
-                assert_eq!(decode(OWNER, &read(&disk, path).unwrap(), "file").unwrap().0, range);
+                write_file_atomically(&disk, path, &bytes, 1).unwrap();
+                assert_eq!(decode(SAMPLE_OWNER, &read(&disk, path).unwrap(), "file").unwrap().0, range);
             }
         }
     }

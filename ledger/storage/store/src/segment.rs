@@ -39,24 +39,26 @@ mod zone;
 
 pub use accounts::{BlockSet, SegmentAccount};
 pub use encode::encode;
-pub use error::{JournalError, Section};
-pub use sums::{CodeFlow, Flow};
-pub use zone::{Fields, Span, Zone};
+pub use error::{FileSection, JournalError};
+pub use sums::{CodeFlow, TransferTotal};
+pub use zone::{FieldSpans, ValueSpan, ZoneMap};
 
 pub(crate) use accounts::AccountPage;
-pub(crate) use bits::{Cursor, Malformed, from_halves, high_half, low_half, narrow, put_varint, wide};
-pub(crate) use block::{Block, Extent, field};
-pub(crate) use columns::{Columns, encode_columns};
+pub(crate) use bits::{
+    ByteCursor, MalformedError, from_halves, high_half, low_half, put_varint, u32_to_usize, usize_to_u32,
+};
+pub(crate) use block::{BlockExtent, RecordBlock, field};
+pub(crate) use columns::{SectionColumns, encode_columns};
 pub(crate) use encode::encode_and_visit;
 pub(crate) use layout::GROUP_ROWS;
 pub(crate) use reader::SegmentReader;
-pub(crate) use section::{SectionBody, SectionFile, seal};
+pub(crate) use section::{SectionBody, SectionReadContext, seal};
 pub(crate) use zone::timestamps_overlap;
 
 use crate::disk::File;
 use accounts::{OpeningPage, page_and_row};
 use data_encoding::HEXLOWER;
-use directory::Directory;
+use directory::SegmentDirectory;
 use fen_book::{AccountId, AccountSlot, Balances, CHUNK_RECORDS, RecordNumber, Timestamp, Transfer};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -65,9 +67,9 @@ use std::sync::Arc;
 /// The number of records in a block.
 pub const BLOCK_RECORDS: usize = 256;
 /// The number of blocks in a segment.
-pub const BLOCKS: usize = CHUNK_RECORDS / BLOCK_RECORDS;
+pub const BLOCKS_PER_SEGMENT: usize = CHUNK_RECORDS / BLOCK_RECORDS;
 /// The format version that this release writes and reads.
-pub const FORMAT: u32 = 2;
+pub const FORMAT_VERSION: u32 = 2;
 
 const MAGIC: [u8; 8] = *b"FEN-SEGM";
 const HEADER_BYTES: u32 = 16;
@@ -82,7 +84,7 @@ pub struct SegmentHash([u8; 32]);
 
 impl SegmentHash {
     /// Hashes these bytes.
-    pub fn of(bytes: &[u8]) -> Self {
+    pub fn compute(bytes: &[u8]) -> Self {
         Self(fen_proof::sha256(&[bytes]))
     }
 
@@ -134,7 +136,7 @@ pub struct Segment {
     path: PathBuf,
     number: u32,
     size: u64,
-    directory: Directory,
+    directory: SegmentDirectory,
 }
 
 impl std::fmt::Debug for Segment {
@@ -146,8 +148,9 @@ impl std::fmt::Debug for Segment {
 impl Segment {
     /// Opens a segment, reading and validating its trailer and directory. `path` is used in errors.
     pub fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
-        let size = file.size().map_err(|source| JournalError::disk(path, "reading its size", source))?;
-        let (directory, number) = Directory::read(&SectionFile { file: &*file, path, number: 0 }, size)?;
+        let size = file.size().map_err(|source| JournalError::from_io(path, "reading its size", source))?;
+        let (directory, number) =
+            SegmentDirectory::read(&SectionReadContext { file: &*file, path, number: 0 }, size)?;
         Ok(Self { file, path: path.to_path_buf(), number, size, directory })
     }
 
@@ -167,12 +170,12 @@ impl Segment {
     }
 
     /// Returns the number of the segment's first record.
-    pub fn first(&self) -> RecordNumber {
+    pub fn first_record_number(&self) -> RecordNumber {
         first_record(self.number)
     }
 
     /// Returns the zone map, which summarises the values in the segment.
-    pub fn zone(&self) -> &Zone {
+    pub fn zone_map(&self) -> &ZoneMap {
         &self.directory.zone
     }
 
@@ -181,17 +184,17 @@ impl Segment {
         self.directory.accounts
     }
 
-    fn source(&self) -> SectionFile<'_> {
-        SectionFile { file: &*self.file, path: &self.path, number: self.number }
+    fn section_file(&self) -> SectionReadContext<'_> {
+        SectionReadContext { file: &*self.file, path: &self.path, number: self.number }
     }
 
     /// Returns the error for a file whose number does not match its name.
     pub(crate) fn misnamed_error(&self) -> JournalError {
-        self.source().corrupt(Section::Frame, 0, "its number does not match its file name")
+        self.section_file().corruption_error(FileSection::Frame, 0, "its number does not match its file name")
     }
 
-    fn missing_part_error(&self, part: Section) -> JournalError {
-        self.source().corrupt(part, 0, "it is referenced but does not exist")
+    fn missing_part_error(&self, part: FileSection) -> JournalError {
+        self.section_file().corruption_error(part, 0, "it is referenced but does not exist")
     }
 
     /// Reads the entire file and verifies it against the hash in its name.
@@ -204,95 +207,105 @@ impl Segment {
             let mut bytes = vec![0; step];
             self.file
                 .read_at(&mut bytes, offset)
-                .map_err(|source| JournalError::disk(&self.path, "reading", source))?;
+                .map_err(|source| JournalError::from_io(&self.path, "reading", source))?;
             digest.update(&bytes);
-            offset += u64::from(narrow(step));
+            offset += u64::from(usize_to_u32(step));
         }
-        self.compare(SegmentHash(digest.finalize().into()), hash)
+        self.check_hash(SegmentHash(digest.finalize().into()), hash)
     }
 
     /// Returns the entire file after verifying it against the hash in its name.
-    pub fn read_all(&self, hash: &SegmentHash) -> Result<Vec<u8>, JournalError> {
+    pub fn read_verified_bytes(&self, hash: &SegmentHash) -> Result<Vec<u8>, JournalError> {
         let mut bytes = vec![0; usize::try_from(self.size).unwrap_or(0)];
         self.file
             .read_at(&mut bytes, 0)
-            .map_err(|source| JournalError::disk(&self.path, "reading", source))?;
-        self.compare(SegmentHash::of(&bytes), hash)?;
+            .map_err(|source| JournalError::from_io(&self.path, "reading", source))?;
+        self.check_hash(SegmentHash::compute(&bytes), hash)?;
         Ok(bytes)
     }
 
-    fn compare(&self, actual: SegmentHash, expected: &SegmentHash) -> Result<(), JournalError> {
+    fn check_hash(&self, actual: SegmentHash, expected: &SegmentHash) -> Result<(), JournalError> {
         if actual == *expected {
             return Ok(());
         }
-        Err(self.source().corrupt(Section::WholeFile, 0, "its SHA-256 does not match its file name"))
+        Err(self.section_file().corruption_error(
+            FileSection::WholeFile,
+            0,
+            "its SHA-256 does not match its file name",
+        ))
     }
 
     /// Returns the record at a zero-based position within the segment.
-    pub fn record(&self, position: u32) -> Result<Transfer, JournalError> {
-        let (number, row) = block_of(position);
-        let block = self.block(number)?;
-        let [debit, credit] = block.references(row);
-        Ok(block.record(row, self.account_id(debit)?, self.account_id(credit)?))
+    pub fn read_record(&self, position: u32) -> Result<Transfer, JournalError> {
+        let (number, row) = block_and_row(position);
+        let block = self.read_block(number)?;
+        let [debit, credit] = block.account_references(row);
+        Ok(block.build_record(row, self.account_id(debit)?, self.account_id(credit)?))
     }
 
     /// Returns the segment's data for an account, or `None` if it has no entry of that account.
-    pub fn opening_of(&self, slot: AccountSlot) -> Result<Option<SegmentAccount>, JournalError> {
-        let Some(number) = self.directory.page_of(slot) else { return Ok(None) };
+    pub fn find_account(&self, slot: AccountSlot) -> Result<Option<SegmentAccount>, JournalError> {
+        let Some(number) = self.directory.page_for_slot(slot) else { return Ok(None) };
         let page = self.account_page(number)?;
-        let Some(row) = page.row_of(slot) else { return Ok(None) };
-        self.opening_in(number, &page, row).map(Some)
+        let Some(row) = page.row_with_slot(slot) else { return Ok(None) };
+        self.read_account_row(number, &page, row).map(Some)
     }
 
     /// Iterates over all accounts that the segment touches, in ascending slot order.
-    pub fn touches(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
+    pub fn touched_accounts(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
         (0..self.directory.accounts).map(|reference| {
             let (number, row) = page_and_row(reference);
-            self.opening_in(number, &self.account_page(number)?, row)
+            self.read_account_row(number, &self.account_page(number)?, row)
         })
     }
 
-    fn opening_in(
+    fn read_account_row(
         &self,
         number: u32,
         page: &AccountPage,
         row: usize,
     ) -> Result<SegmentAccount, JournalError> {
-        let part = Section::OpeningPage(number);
+        let part = FileSection::OpeningPage(number);
         let range = self.directory.opening_page(number).ok_or_else(|| self.missing_part_error(part))?;
-        let touches = OpeningPage::read(&self.source(), number, self.directory.page_rows(number), &range)?;
-        let (opening, distance, blocks) = touches.touch(row);
+        let touches =
+            OpeningPage::read(&self.section_file(), number, self.directory.page_rows(number), &range)?;
+        let (opening, distance, blocks) = touches.decode_row(row);
         let previous = if distance == 0 {
             None
         } else {
             let older = u32::try_from(distance).ok().and_then(|distance| self.number.checked_sub(distance));
-            let error = || self.source().corrupt(part, range.start, "it points before the first segment");
+            let error = || {
+                self.section_file().corruption_error(part, range.start, "it points before the first segment")
+            };
             Some(older.ok_or_else(error)?)
         };
-        let reference = number * narrow(PAGE_ACCOUNTS) + narrow(row);
+        let reference = number * usize_to_u32(PAGE_ACCOUNTS) + usize_to_u32(row);
         Ok(SegmentAccount { id: page.id(row), slot: page.slot(row), reference, opening, previous, blocks })
     }
 
     /// Calls `each` with the opening balances of every touched account, in reference order.
-    pub fn openings(&self, each: &mut dyn FnMut(AccountSlot, Balances)) -> Result<(), JournalError> {
-        for number in 0..narrow(self.directory.account_page_ends.len()) {
+    pub fn for_each_opening_balance(
+        &self,
+        each: &mut dyn FnMut(AccountSlot, Balances),
+    ) -> Result<(), JournalError> {
+        for number in 0..usize_to_u32(self.directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
             let range = self
                 .directory
                 .opening_page(number)
-                .ok_or_else(|| self.missing_part_error(Section::OpeningPage(number)))?;
+                .ok_or_else(|| self.missing_part_error(FileSection::OpeningPage(number)))?;
             let rows = self.directory.page_rows(number);
-            let touches = OpeningPage::read(&self.source(), number, rows, &range)?;
+            let touches = OpeningPage::read(&self.section_file(), number, rows, &range)?;
             for row in 0..rows {
-                each(page.slot(row), touches.opening(row));
+                each(page.slot(row), touches.opening_balances(row));
             }
         }
         Ok(())
     }
 
     /// Finds an account's slot by scanning the dictionary, without needing a book.
-    pub fn slot_of(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalError> {
-        for number in 0..narrow(self.directory.account_page_ends.len()) {
+    pub fn find_account_slot(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalError> {
+        for number in 0..usize_to_u32(self.directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
             if let Some(row) = page.row_with_id(id) {
                 return Ok(Some(page.slot(row)));
@@ -302,12 +315,12 @@ impl Segment {
     }
 
     /// Returns the positions of an account's entries in ascending order.
-    pub fn positions_of(&self, account: &SegmentAccount) -> Result<Vec<u32>, JournalError> {
+    pub fn entry_positions(&self, account: &SegmentAccount) -> Result<Vec<u32>, JournalError> {
         let mut positions = Vec::new();
         for number in account.blocks.iter() {
             let (_, rows) = self.account_rows_reusing(u32::from(number), account.reference, None)?;
-            let first = u32::from(number) * narrow(BLOCK_RECORDS);
-            positions.extend(rows.into_iter().map(|row| first + narrow(row)));
+            let first = u32::from(number) * usize_to_u32(BLOCK_RECORDS);
+            positions.extend(rows.into_iter().map(|row| first + usize_to_u32(row)));
         }
         Ok(positions)
     }
@@ -316,32 +329,36 @@ impl Segment {
     /// is none.
     pub fn position_at_timestamp(&self, timestamp: Timestamp) -> Result<u32, JournalError> {
         let number = self.block_at_timestamp(timestamp);
-        let first = number * narrow(BLOCK_RECORDS);
-        if wide(number) == BLOCKS {
+        let first = number * usize_to_u32(BLOCK_RECORDS);
+        if u32_to_usize(number) == BLOCKS_PER_SEGMENT {
             return Ok(first);
         }
-        let block = self.block(number)?;
+        let block = self.read_block(number)?;
         let row = (0..BLOCK_RECORDS).find(|row| block.timestamp(*row) >= timestamp).unwrap_or(BLOCK_RECORDS);
-        Ok(first + narrow(row))
+        Ok(first + usize_to_u32(row))
     }
 
-    /// Returns the first block with a timestamp at or after the given one, or [`BLOCKS`] if there is none.
+    /// Returns the first block with a timestamp at or after the given one, or [`BLOCKS_PER_SEGMENT`] if there is none.
     pub(crate) fn block_at_timestamp(&self, timestamp: Timestamp) -> u32 {
-        narrow(self.directory.block_timestamps.partition_point(|timestamps| timestamps.max < timestamp))
+        usize_to_u32(self.directory.block_timestamps.partition_point(|timestamps| timestamps.max < timestamp))
     }
 
     /// Returns a block's timestamp range from the directory.
-    pub(crate) fn block_timestamps(&self, number: u32) -> Option<&Span<Timestamp>> {
-        self.directory.block_timestamps.get(wide(number))
+    pub(crate) fn block_timestamps(&self, number: u32) -> Option<&ValueSpan<Timestamp>> {
+        self.directory.block_timestamps.get(u32_to_usize(number))
     }
 
-    pub(crate) fn block(&self, number: u32) -> Result<Block, JournalError> {
+    pub(crate) fn read_block(&self, number: u32) -> Result<RecordBlock, JournalError> {
         self.block_reusing(number, None)
     }
 
-    /// Like [`Segment::block`], but reuses the memory of a block that is no longer needed.
-    pub(crate) fn block_reusing(&self, number: u32, recycled: Option<Block>) -> Result<Block, JournalError> {
-        Block::read(&self.source(), &self.extent(number)?, recycled)
+    /// Like [`Segment::read_block`], but reuses the memory of a block that is no longer needed.
+    pub(crate) fn block_reusing(
+        &self,
+        number: u32,
+        recycled: Option<RecordBlock>,
+    ) -> Result<RecordBlock, JournalError> {
+        RecordBlock::read(&self.section_file(), &self.block_extent(number)?, recycled)
     }
 
     /// Like [`Segment::block_reusing`], but reads only one account's rows and returns their indexes.
@@ -349,19 +366,19 @@ impl Segment {
         &self,
         number: u32,
         reference: u32,
-        recycled: Option<Block>,
-    ) -> Result<(Block, Vec<usize>), JournalError> {
-        Block::read_rows_of(&self.source(), &self.extent(number)?, reference, recycled)
+        recycled: Option<RecordBlock>,
+    ) -> Result<(RecordBlock, Vec<usize>), JournalError> {
+        RecordBlock::read_rows_of(&self.section_file(), &self.block_extent(number)?, reference, recycled)
     }
 
-    fn extent(&self, number: u32) -> Result<Extent, JournalError> {
-        self.directory.block(number).ok_or_else(|| self.missing_part_error(Section::Block(number)))
+    fn block_extent(&self, number: u32) -> Result<BlockExtent, JournalError> {
+        self.directory.block_extent(number).ok_or_else(|| self.missing_part_error(FileSection::Block(number)))
     }
 
     fn account_page(&self, number: u32) -> Result<AccountPage, JournalError> {
-        let part = Section::AccountPage(number);
+        let part = FileSection::AccountPage(number);
         let range = self.directory.account_page(number).ok_or_else(|| self.missing_part_error(part))?;
-        AccountPage::read(&self.source(), number, self.directory.page_rows(number), &range)
+        AccountPage::read(&self.section_file(), number, self.directory.page_rows(number), &range)
     }
 
     /// Resolves a reference to an account id. The reference just past the dictionary means "no account".
@@ -378,8 +395,8 @@ impl Segment {
         if reference < self.directory.accounts {
             return Ok(());
         }
-        Err(self.source().corrupt(
-            Section::WholeFile,
+        Err(self.section_file().corruption_error(
+            FileSection::WholeFile,
             0,
             "a record refers to an account that is not in the dictionary",
         ))
@@ -387,20 +404,20 @@ impl Segment {
 }
 
 /// Returns the segment number from the header of a segment's bytes.
-pub(crate) fn number_of(bytes: &[u8]) -> Option<u32> {
+pub(crate) fn parse_segment_number(bytes: &[u8]) -> Option<u32> {
     let header = bytes.strip_prefix(&MAGIC)?;
     header.get(4..).and_then(<[u8]>::first_chunk::<4>).map(|number| u32::from_le_bytes(*number))
 }
 
 /// Returns the block and row of a position.
-pub(crate) fn block_of(position: u32) -> (u32, usize) {
-    let position = wide(position);
-    (narrow(position / BLOCK_RECORDS), position % BLOCK_RECORDS)
+pub(crate) fn block_and_row(position: u32) -> (u32, usize) {
+    let position = u32_to_usize(position);
+    (usize_to_u32(position / BLOCK_RECORDS), position % BLOCK_RECORDS)
 }
 
 /// Returns the number of a segment's first record.
 pub(crate) fn first_record(segment: u32) -> RecordNumber {
-    RecordNumber::new(u64::from(segment) * u64::from(narrow(CHUNK_RECORDS)))
+    RecordNumber::new(u64::from(segment) * u64::from(usize_to_u32(CHUNK_RECORDS)))
 }
 
 #[cfg(test)]

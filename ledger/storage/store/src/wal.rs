@@ -41,11 +41,11 @@ mod tests;
 mod writer;
 
 pub use error::WalError;
-pub use frame::checksum_of;
+pub use frame::compute_body_checksum;
 pub use index::{EntryLocation, GroupIndex, LogGapError};
 pub use reader::{StoredEntry, WalReader};
-pub use recovery::Recovery;
-pub use spares::Spares;
+pub use recovery::WalRecovery;
+pub use spares::SpareFilePool;
 pub use writer::Wal;
 
 use core::fmt;
@@ -106,7 +106,7 @@ impl SegmentNumber {
 
 /// A command in a group's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Entry<'a> {
+pub struct WalEntry<'a> {
     /// The group whose log contains the entry.
     pub group: GroupId,
     /// The index in that log.
@@ -124,7 +124,7 @@ pub struct Entry<'a> {
 
 /// Consensus state that a group persists, ordered with its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Control<'a> {
+pub enum WalControl<'a> {
     /// A persistent blob, such as a vote or a committed index. The latest one of each name applies and
     /// survives the release of segments.
     Keep {
@@ -163,14 +163,14 @@ pub enum Control<'a> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecoveredFrame<'a> {
     /// A command.
-    Entry(Entry<'a>),
+    Entry(WalEntry<'a>),
     /// A control. Persistent blobs and purge marks are repeated at the start of each segment.
-    Control(Control<'a>),
+    Control(WalControl<'a>),
 }
 
 /// The location of a frame.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Position {
+pub struct FramePosition {
     /// The segment.
     pub segment: SegmentNumber,
     /// The byte offset in the segment.
@@ -188,7 +188,7 @@ pub struct WalOptions {
     pub segment_bytes: u64,
     /// Maximum number of bytes staged before they are written without waiting for a commit.
     pub staging_bytes: usize,
-    /// Number of empty segments that [`Spares::fill`] keeps in reserve.
+    /// Number of empty segments that [`SpareFilePool::replenish`] keeps in reserve.
     pub spares_min: usize,
     /// Maximum number of released segments retained for reuse. Any more are deleted.
     pub spares_max: usize,

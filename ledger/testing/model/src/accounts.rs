@@ -11,8 +11,8 @@ impl Model {
         if let Err(status) = check_well_formed(request) {
             return Outcome { timestamp: clock, status };
         }
-        if let Some(existing) = self.account(request.id) {
-            return existing::account(request, &existing, clock);
+        if let Some(existing) = self.current_account(request.id) {
+            return existing::compare_account(request, &existing, clock);
         }
         match self.validate_new_account(request, clock) {
             Ok(account) => {
@@ -26,12 +26,12 @@ impl Model {
     /// Returns the account to write, or the first rule that it violates. No account with its id may exist.
     fn validate_new_account(&self, request: &Account, clock: Timestamp) -> Result<Account, Status> {
         self.check_account_fields(request)?;
-        self.with_timestamp(request, clock)
+        self.assign_account_timestamp(request, clock)
     }
 
     /// Checks the rules that do not depend on the timestamp.
     pub(crate) fn check_account_fields(&self, request: &Account) -> Result<(), Status> {
-        assert!(self.opened(request.id).is_none(), "an account can be opened only once");
+        assert!(self.account_as_opened(request.id).is_none(), "an account can be opened only once");
         reject_if(
             request.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
                 && request.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS),
@@ -46,7 +46,11 @@ impl Model {
     }
 
     /// Returns the account with its timestamp: the clock's, or its own if it is imported.
-    pub(crate) fn with_timestamp(&self, request: &Account, clock: Timestamp) -> Result<Account, Status> {
+    pub(crate) fn assign_account_timestamp(
+        &self,
+        request: &Account,
+        clock: Timestamp,
+    ) -> Result<Account, Status> {
         if !request.flags.contains(AccountFlags::IMPORTED) {
             return Ok(Account { timestamp: clock, ..*request });
         }
@@ -61,17 +65,17 @@ impl Model {
     /// every transfer.
     fn may_import_account_at(&self, timestamp: Timestamp) -> bool {
         self.accounts.iter().all(|account| account.timestamp < timestamp)
-            && self.transfers().all(|transfer| transfer.timestamp != timestamp)
+            && self.accepted_transfers().all(|transfer| transfer.timestamp != timestamp)
     }
 
     /// Returns the account as it was opened, with zero balances.
-    pub(crate) fn opened(&self, id: AccountId) -> Option<Account> {
+    pub(crate) fn account_as_opened(&self, id: AccountId) -> Option<Account> {
         self.accounts.iter().find(|account| account.id == id).copied()
     }
 
     /// Returns the account with its balances, and with the `closed` flag if it is closed.
-    pub(crate) fn account(&self, id: AccountId) -> Option<Account> {
-        let opened = self.opened(id)?;
+    pub(crate) fn current_account(&self, id: AccountId) -> Option<Account> {
+        let opened = self.account_as_opened(id)?;
         let balances = self.balances(id);
         let closed = if self.is_closed(id) { AccountFlags::CLOSED } else { AccountFlags::NONE };
         Some(Account {
@@ -86,7 +90,7 @@ impl Model {
 
     /// Returns the accounts with these ids, with `None` for each that does not exist.
     pub fn lookup_accounts(&self, ids: &[AccountId]) -> Vec<Option<Account>> {
-        ids.iter().map(|id| self.account(*id)).collect()
+        ids.iter().map(|id| self.current_account(*id)).collect()
     }
 }
 

@@ -37,21 +37,21 @@ macro_rules! shared_statuses {
     };
 }
 
-const fn of_account(status: CreateAccountStatus) -> CreateAccountStatus {
+const fn from_account_status(status: CreateAccountStatus) -> CreateAccountStatus {
     status
 }
 
-const fn of_transfer(status: CreateTransferStatus) -> CreateTransferStatus {
+const fn from_transfer_status(status: CreateTransferStatus) -> CreateTransferStatus {
     status
 }
 
-const fn of_opening(account: CreateAccountStatus) -> OpeningStatus {
+const fn to_opening_status(account: CreateAccountStatus) -> OpeningStatus {
     OpeningStatus { account, transfer: None }
 }
 
-shared_statuses!(CreateAccountStatus, of_account, CreateAccountStatus);
-shared_statuses!(CreateTransferStatus, of_transfer, CreateTransferStatus);
-shared_statuses!(OpeningStatus, of_opening, CreateAccountStatus);
+shared_statuses!(CreateAccountStatus, from_account_status, CreateAccountStatus);
+shared_statuses!(CreateTransferStatus, from_transfer_status, CreateTransferStatus);
+shared_statuses!(OpeningStatus, to_opening_status, CreateAccountStatus);
 
 /// An event in a batch: an account to open or a transfer to post.
 pub(crate) trait BatchEvent: Copy {
@@ -193,7 +193,7 @@ fn run_chain<E: BatchEvent>(
     let snapshot = (last > first).then(|| model.clone());
     let mut has_failed = false;
     for index in first..=last {
-        let clock = timestamp_of(events.len(), index, E::TIMESTAMPS, timestamp);
+        let clock = event_timestamp(events.len(), index, E::TIMESTAMPS, timestamp);
         let outcome = if events[index].is_linked() && index + 1 == events.len() {
             Outcome { timestamp: clock, status: E::Status::LINKED_EVENT_CHAIN_OPEN }
         } else if has_failed {
@@ -248,7 +248,7 @@ fn check_timestamp<E: BatchEvent>(
 
 /// Returns the first timestamp of event `index` out of `count`, if every event takes `per_event` timestamps
 /// and the very last is `timestamp`.
-pub(crate) fn timestamp_of(count: usize, index: usize, per_event: u64, timestamp: Timestamp) -> Timestamp {
+pub(crate) fn event_timestamp(count: usize, index: usize, per_event: u64, timestamp: Timestamp) -> Timestamp {
     let remaining = u64::try_from(count - index).expect("a batch is far smaller than 2^64");
     Timestamp::new(timestamp.get() - remaining * per_event + 1)
 }

@@ -15,12 +15,10 @@ impl Model {
     pub(crate) fn end_chains(&mut self, ends: &[ChainEnd], timestamp: Timestamp) -> Vec<ChainOutcome> {
         let mut outcomes = Vec::new();
         for (index, end) in ends.iter().enumerate() {
-            outcomes.push(
-                self.end_chain(
-                    end,
-                    batch::timestamp_of(ends.len(), index, TIMESTAMPS_PER_REQUEST, timestamp),
-                ),
-            );
+            outcomes.push(self.end_chain(
+                end,
+                batch::event_timestamp(ends.len(), index, TIMESTAMPS_PER_REQUEST, timestamp),
+            ));
         }
         outcomes
     }
@@ -33,7 +31,7 @@ impl Model {
         if !is_post && !is_void {
             return rejected(Status::FlagsAreMutuallyExclusive);
         }
-        if let Some(existing) = self.transfer(end.id) {
+        if let Some(existing) = self.find_transfer(end.id) {
             if existing.flags.without(TransferFlags::LINKED) != end.flags {
                 return rejected(Status::ExistsWithDifferentFlags);
             }
@@ -95,7 +93,7 @@ impl Model {
         let single = vec![id];
         let chain = self.chains.iter().find(|chain| chain.contains(&id)).unwrap_or(&single);
         let is_open = |id: &&TransferId| {
-            let transfer = self.transfer(**id);
+            let transfer = self.find_transfer(**id);
             transfer.is_some_and(|transfer| transfer.flags.contains(TransferFlags::PENDING))
                 && self.pending_status(**id) == PendingStatus::Open
         };

@@ -32,7 +32,9 @@ impl ModelLedger {
 
     /// Executes one command at the next timestamps.
     pub fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.advance(u64::try_from(command.stamp_count()).expect("the timestamp count fits in 64 bits"));
+        self.advance_clock(
+            u64::try_from(command.stamp_count()).expect("the timestamp count fits in 64 bits"),
+        );
         let reply = self.model.apply(command, self.clock);
         // Readers see the current time, which this command has advanced.
         self.model.apply(&Command::Pulse, self.clock);
@@ -40,13 +42,13 @@ impl ModelLedger {
     }
 
     /// Advances the clock.
-    pub fn tick(&mut self, nanoseconds: u64) -> Timestamp {
-        self.advance(nanoseconds);
+    pub fn advance_and_pulse(&mut self, nanoseconds: u64) -> Timestamp {
+        self.advance_clock(nanoseconds);
         self.model.apply(&Command::Pulse, self.clock);
         self.clock
     }
 
-    fn advance(&mut self, nanoseconds: u64) {
+    fn advance_clock(&mut self, nanoseconds: u64) {
         let clock = self.clock.get().checked_add(nanoseconds).map(Timestamp::new);
         self.clock = clock
             .filter(|clock| *clock <= TIMESTAMP_MAX)

@@ -6,7 +6,7 @@ use fen_book::{
 
 /// Compares a request with the account's current state, so an account that has since been closed has
 /// different flags.
-pub(crate) fn account(
+pub(crate) fn compare_account(
     request: &Account,
     existing: &Account,
     clock: Timestamp,
@@ -30,7 +30,7 @@ pub(crate) fn account(
 
 /// Compares a request with the transfer as it was accepted. For a post or void, `pending` is the transfer
 /// that it resolved and from which empty fields were inherited.
-pub(crate) fn transfer(
+pub(crate) fn compare_transfer(
     request: &Transfer,
     existing: &Transfer,
     pending: Option<&Transfer>,
@@ -47,7 +47,7 @@ pub(crate) fn transfer(
         return Outcome { timestamp: clock, status: Status::ExistsWithDifferentTimeout };
     }
     let effective = match pending {
-        Some(pending) => with_inherited(request, pending),
+        Some(pending) => inherit_pending_fields(request, pending),
         None => *request,
     };
     let differences = [
@@ -56,7 +56,7 @@ pub(crate) fn transfer(
             effective.credit_account_id != existing.credit_account_id,
             Status::ExistsWithDifferentCreditAccountId,
         ),
-        (!amount_is_consistent(&effective, existing), Status::ExistsWithDifferentAmount),
+        (!amount_matches_existing(&effective, existing), Status::ExistsWithDifferentAmount),
         (effective.user_data_128 != existing.user_data_128, Status::ExistsWithDifferentUserData128),
         (effective.user_data_64 != existing.user_data_64, Status::ExistsWithDifferentUserData64),
         (effective.user_data_32 != existing.user_data_32, Status::ExistsWithDifferentUserData32),
@@ -71,7 +71,7 @@ pub(crate) fn transfer(
 
 /// Returns whether the requested amount is consistent with the amount moved. A balancing transfer's amount is
 /// an upper bound.
-fn amount_is_consistent(request: &Transfer, existing: &Transfer) -> bool {
+fn amount_matches_existing(request: &Transfer, existing: &Transfer) -> bool {
     if request.flags.intersects(TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT)) {
         request.amount >= existing.amount
     } else {
@@ -80,7 +80,7 @@ fn amount_is_consistent(request: &Transfer, existing: &Transfer) -> bool {
 }
 
 /// Fills the empty fields of a post or void from its pending transfer.
-pub(crate) fn with_inherited(request: &Transfer, pending: &Transfer) -> Transfer {
+pub(crate) fn inherit_pending_fields(request: &Transfer, pending: &Transfer) -> Transfer {
     let mut effective = *request;
     if request.debit_account_id.is_zero() {
         effective.debit_account_id = pending.debit_account_id;

@@ -67,19 +67,19 @@ pub enum PendingStatus {
 
 /// A pending transfer that is still open.
 #[derive(Clone, Copy)]
-pub(crate) struct Open {
+pub(crate) struct UnresolvedPending {
     pub(crate) transfer: Transfer,
 }
 
-impl Open {
+impl UnresolvedPending {
     /// Returns the expiry time, or `None` if it never expires.
     pub(crate) fn expires_at(&self) -> Option<Timestamp> {
-        expiry(&self.transfer)
+        expiry_time(&self.transfer)
     }
 }
 
 /// Returns a pending transfer's expiry time, or `None` if it never expires.
-pub(crate) fn expiry(pending: &Transfer) -> Option<Timestamp> {
+pub(crate) fn expiry_time(pending: &Transfer) -> Option<Timestamp> {
     if pending.timeout.is_zero() {
         return None;
     }
@@ -89,12 +89,12 @@ pub(crate) fn expiry(pending: &Transfer) -> Option<Timestamp> {
 
 impl Model {
     /// Returns the accepted transfer with this id.
-    pub(crate) fn transfer(&self, id: TransferId) -> Option<Transfer> {
-        self.transfers().find(|transfer| transfer.id == id)
+    pub(crate) fn find_transfer(&self, id: TransferId) -> Option<Transfer> {
+        self.accepted_transfers().find(|transfer| transfer.id == id)
     }
 
     /// Iterates over all accepted transfers in posting order.
-    pub(crate) fn transfers(&self) -> impl Iterator<Item = Transfer> + '_ {
+    pub(crate) fn accepted_transfers(&self) -> impl Iterator<Item = Transfer> + '_ {
         self.journal.iter().filter_map(ModelEntry::transfer).copied()
     }
 
@@ -116,12 +116,12 @@ impl Model {
     }
 
     /// Returns the open pending transfers, oldest first.
-    pub(crate) fn open_pendings(&self) -> Vec<Open> {
-        let mut open: Vec<Open> = Vec::new();
+    pub(crate) fn open_pendings(&self) -> Vec<UnresolvedPending> {
+        let mut open: Vec<UnresolvedPending> = Vec::new();
         for entry in &self.journal {
             match entry {
                 ModelEntry::Plain { .. } => {}
-                ModelEntry::Pending { transfer } => open.push(Open { transfer: *transfer }),
+                ModelEntry::Pending { transfer } => open.push(UnresolvedPending { transfer: *transfer }),
                 ModelEntry::Post { pending, .. }
                 | ModelEntry::Void { pending, .. }
                 | ModelEntry::Expiry { pending } => {
@@ -144,12 +144,13 @@ impl Model {
             .accounts
             .iter()
             .any(|account| account.id == id && account.flags.contains(AccountFlags::CLOSED));
-        opened_closed || self.open_pendings().iter().any(|pending| closes(&pending.transfer, id))
+        opened_closed
+            || self.open_pendings().iter().any(|pending| keeps_account_closed(&pending.transfer, id))
     }
 }
 
 /// Returns whether a pending transfer keeps this account closed while it is open.
-fn closes(pending: &Transfer, id: AccountId) -> bool {
+fn keeps_account_closed(pending: &Transfer, id: AccountId) -> bool {
     (pending.debit_account_id == id && pending.flags.contains(TransferFlags::CLOSING_DEBIT))
         || (pending.credit_account_id == id && pending.flags.contains(TransferFlags::CLOSING_CREDIT))
 }
@@ -159,51 +160,51 @@ pub(crate) fn recompute_balances(id: AccountId, entries: &[ModelEntry]) -> Balan
     let mut balances = Balances::default();
     for entry in entries {
         match entry {
-            ModelEntry::Plain { transfer } => post(&mut balances, id, transfer),
-            ModelEntry::Pending { transfer } => reserve(&mut balances, id, transfer),
+            ModelEntry::Plain { transfer } => add_posted(&mut balances, id, transfer),
+            ModelEntry::Pending { transfer } => add_pending(&mut balances, id, transfer),
             ModelEntry::Post { transfer, pending } => {
-                release(&mut balances, id, pending);
-                post(&mut balances, id, transfer);
+                release_pending(&mut balances, id, pending);
+                add_posted(&mut balances, id, transfer);
             }
             ModelEntry::Void { pending, .. } | ModelEntry::Expiry { pending } => {
-                release(&mut balances, id, pending);
+                release_pending(&mut balances, id, pending);
             }
         }
     }
     balances
 }
 
-fn post(balances: &mut Balances, id: AccountId, transfer: &Transfer) {
+fn add_posted(balances: &mut Balances, id: AccountId, transfer: &Transfer) {
     if transfer.debit_account_id == id {
-        add(&mut balances.debits_posted, transfer.amount);
+        increase_balance(&mut balances.debits_posted, transfer.amount);
     }
     if transfer.credit_account_id == id {
-        add(&mut balances.credits_posted, transfer.amount);
+        increase_balance(&mut balances.credits_posted, transfer.amount);
     }
 }
 
-fn reserve(balances: &mut Balances, id: AccountId, pending: &Transfer) {
+fn add_pending(balances: &mut Balances, id: AccountId, pending: &Transfer) {
     if pending.debit_account_id == id {
-        add(&mut balances.debits_pending, pending.amount);
+        increase_balance(&mut balances.debits_pending, pending.amount);
     }
     if pending.credit_account_id == id {
-        add(&mut balances.credits_pending, pending.amount);
+        increase_balance(&mut balances.credits_pending, pending.amount);
     }
 }
 
-fn release(balances: &mut Balances, id: AccountId, pending: &Transfer) {
+fn release_pending(balances: &mut Balances, id: AccountId, pending: &Transfer) {
     if pending.debit_account_id == id {
-        subtract(&mut balances.debits_pending, pending.amount);
+        decrease_balance(&mut balances.debits_pending, pending.amount);
     }
     if pending.credit_account_id == id {
-        subtract(&mut balances.credits_pending, pending.amount);
+        decrease_balance(&mut balances.credits_pending, pending.amount);
     }
 }
 
-fn add(balance: &mut Amount, amount: Amount) {
+fn increase_balance(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_add(amount).expect("no posting may take a balance past 2^128");
 }
 
-fn subtract(balance: &mut Amount, amount: Amount) {
+fn decrease_balance(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_sub(amount).expect("no more is released than was reserved");
 }

@@ -65,15 +65,17 @@ impl Model {
     /// Executes one command from the log. The command uses one timestamp per record that it can create, and
     /// `timestamp` is the last of them. Pending transfers that are due before the first one expire first.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp) -> Reply {
-        self.expire_due(before(timestamp, command.stamp_count()));
+        self.expire_due(timestamp_before_batch(timestamp, command.stamp_count()));
         match command {
             Command::CreateAccounts(events) => Reply::Accounts(batch::run(self, events, timestamp)),
             Command::CreateTransfers(events) => Reply::Transfers(batch::run(self, events, timestamp)),
-            Command::CreateTransfersWithBalances(events) => Reply::Receipts(self.receipts(events, timestamp)),
+            Command::CreateTransfersWithBalances(events) => {
+                Reply::Receipts(self.post_with_receipts(events, timestamp))
+            }
             Command::OpenAccounts(events) => Reply::Openings(batch::run(self, events, timestamp)),
             Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
             Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp)),
-            Command::Loans(body) => Reply::Loans(self.loans(body, timestamp)),
+            Command::Loans(body) => Reply::Loans(self.execute_loan_command(body, timestamp)),
             Command::Agreements(_) => {
                 unreachable!("deposits are tested against `fen-deposits`, which has its own model")
             }
@@ -104,7 +106,7 @@ impl Model {
 }
 
 /// Returns the time just before the first of `count` timestamps that end at `timestamp`.
-fn before(timestamp: Timestamp, count: usize) -> Timestamp {
+fn timestamp_before_batch(timestamp: Timestamp, count: usize) -> Timestamp {
     let count = u64::try_from(count).expect("a batch is far smaller than 2^64");
     Timestamp::new(
         timestamp.get().checked_sub(count).expect("the first timestamp exceeds the size of the first batch"),

@@ -25,8 +25,8 @@ impl Model {
         if let Err(status) = check_well_formed(&request.account) {
             return rejected(account_status(status));
         }
-        if let Some(existing) = self.account(request.account.id) {
-            let outcome = existing::account(&request.account, &existing, clock);
+        if let Some(existing) = self.current_account(request.account.id) {
+            let outcome = existing::compare_account(&request.account, &existing, clock);
             if outcome.status == Status::Exists
                 && self.behaviour >= Behaviour::FIFTH
                 && let Some(status) = self.limit_or_opening_balance_mismatch(request, clock)
@@ -45,7 +45,7 @@ impl Model {
             self.limits.insert(opened.id, request.limit);
         }
         if request.has_balance() {
-            let outcome = self.create_transfer(&opening_transfer(request, &opened), after(clock));
+            let outcome = self.create_transfer(&opening_transfer(request, &opened), next_timestamp(clock));
             if outcome.status != CreateTransferStatus::Created {
                 *self = before;
                 let transfer = Some(outcome.status);
@@ -64,7 +64,7 @@ impl Model {
     ) -> Option<Status> {
         let id = request.account.id;
         let compares_limit = !request.limit.is_zero() && !self.changed_limits.contains(&id);
-        if compares_limit && request.limit != self.limit_of(id) {
+        if compares_limit && request.limit != self.account_limit(id) {
             return Some(Status::ExistsWithDifferentLimit);
         }
         if !request.has_balance() {
@@ -86,7 +86,7 @@ impl Model {
             !request.opening_debit.is_zero() && !request.opening_credit.is_zero(),
             Status::OpeningBalanceHasTwoSides,
         )?;
-        self.with_timestamp(&request.account, clock)
+        self.assign_account_timestamp(&request.account, clock)
     }
 
     /// Changes the limits of accounts. The last change has the timestamp `timestamp`.
@@ -97,7 +97,7 @@ impl Model {
     ) -> Vec<Outcome<SetLimitStatus>> {
         let mut outcomes = Vec::new();
         for (index, change) in changes.iter().enumerate() {
-            let timestamp = crate::batch::timestamp_of(changes.len(), index, 1, timestamp);
+            let timestamp = crate::batch::event_timestamp(changes.len(), index, 1, timestamp);
             let status = match self.may_set_limit(change) {
                 Ok(()) => {
                     self.limits.insert(change.account_id, change.limit);
@@ -114,18 +114,18 @@ impl Model {
     fn may_set_limit(&self, change: &LimitChange) -> Result<(), SetLimitStatus> {
         reject_if(change.account_id.is_zero(), SetLimitStatus::IdMustNotBeZero)?;
         reject_if(change.account_id.is_max(), SetLimitStatus::IdMustNotBeIntMax)?;
-        let account = self.account(change.account_id).ok_or(SetLimitStatus::AccountNotFound)?;
+        let account = self.current_account(change.account_id).ok_or(SetLimitStatus::AccountNotFound)?;
         reject_if(!is_limited(&account), SetLimitStatus::LimitNeedsALimitingFlag)?;
         let (used, covered) = if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
-            (sum(account.debits_pending, account.debits_posted), account.credits_posted)
+            (pending_plus_posted(account.debits_pending, account.debits_posted), account.credits_posted)
         } else {
-            (sum(account.credits_pending, account.credits_posted), account.debits_posted)
+            (pending_plus_posted(account.credits_pending, account.credits_posted), account.debits_posted)
         };
         reject_if(used.saturating_sub(covered) > change.limit, SetLimitStatus::BalanceExceedsLimit)
     }
 
     /// Returns the amount by which an account may exceed the bound set by its balance flag.
-    pub fn limit_of(&self, id: AccountId) -> Amount {
+    pub fn account_limit(&self, id: AccountId) -> Amount {
         self.limits.get(&id).copied().unwrap_or_default()
     }
 }
@@ -142,7 +142,7 @@ fn opening_transfer(request: &AccountOpening, opened: &Account) -> Transfer {
         ledger: opened.ledger,
         code: opened.code,
         flags: if imported { TransferFlags::IMPORTED } else { TransferFlags::NONE },
-        timestamp: if imported { after(opened.timestamp) } else { Timestamp::ZERO },
+        timestamp: if imported { next_timestamp(opened.timestamp) } else { Timestamp::ZERO },
         ..Transfer::default()
     }
 }
@@ -153,10 +153,10 @@ fn is_limited(account: &Account) -> bool {
         || account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
 }
 
-fn sum(pending: Amount, posted: Amount) -> Amount {
+fn pending_plus_posted(pending: Amount, posted: Amount) -> Amount {
     pending.checked_add(posted).expect("pending and posted together stay below 2^128")
 }
 
-fn after(timestamp: Timestamp) -> Timestamp {
+fn next_timestamp(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get() + 1)
 }

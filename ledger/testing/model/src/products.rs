@@ -12,11 +12,11 @@ use fen_book::loan::product_status::ProductStatus as Status;
 use fen_book::{Account, AccountId, Code, Outcome, TIMESTAMP_MAX, Timestamp, TransferId};
 
 /// The upper half of the bank's reserved ids.
-const BANK: u128 = u64::MAX as u128;
+const BANK_ID_HIGH_HALF: u128 = u64::MAX as u128;
 
 impl Model {
     /// Executes a loan command that activates a product.
-    pub(crate) fn loans(&mut self, body: &[u8], timestamp: Timestamp) -> LoanReply {
+    pub(crate) fn execute_loan_command(&mut self, body: &[u8], timestamp: Timestamp) -> LoanReply {
         let Ok(LoanCommand::PutProduct(product)) = LoanCommand::decode(body) else {
             unreachable!("loans have their own model: refolding their events")
         };
@@ -32,7 +32,7 @@ impl Model {
             Some(before) if before.ledger != product.ledger => return Status::LedgerMustNotChange,
             Some(before) if before == product => return Status::Exists,
             Some(_) => {}
-            None if control_accounts(product).any(|id| self.opened(id).is_some()) => {
+            None if control_accounts(product).any(|id| self.account_as_opened(id).is_some()) => {
                 return Status::ControlAccountExists;
             }
             None => {
@@ -68,12 +68,12 @@ impl Model {
 
 fn control_accounts(product: &Product) -> impl Iterator<Item = AccountId> {
     let product = product.id;
-    (0..ROLES as u128).map(move |role| AccountId::new(BANK << 64 | product << 8 | role))
+    (0..ROLES as u128).map(move |role| AccountId::new(BANK_ID_HIGH_HALF << 64 | product << 8 | role))
 }
 
 /// Returns whether a transfer id is a timestamp under the bank's upper half, which is the form used for the
 /// bank's own postings.
 pub(crate) fn is_bank_id(id: TransferId) -> bool {
-    let lowest = BANK << 64;
+    let lowest = BANK_ID_HIGH_HALF << 64;
     (lowest..=lowest + u128::from(TIMESTAMP_MAX.get())).contains(&id.get())
 }

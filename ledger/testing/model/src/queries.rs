@@ -10,7 +10,8 @@ use fen_book::{
 impl Model {
     /// Returns the transfers that debit or credit an account and match the filter.
     pub fn account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
-        let results = self.transfers().filter(|transfer| matches_account_filter(filter, transfer)).collect();
+        let results =
+            self.accepted_transfers().filter(|transfer| matches_account_filter(filter, transfer)).collect();
         order_and_limit(results, filter.reversed, filter.limit)
     }
 
@@ -18,7 +19,7 @@ impl Model {
     /// is empty for an account without `history`.
     pub fn account_balances(&self, filter: &AccountFilter) -> Vec<BalanceLine> {
         let keeps_history = self
-            .opened(filter.account_id)
+            .account_as_opened(filter.account_id)
             .is_some_and(|account| account.flags.contains(AccountFlags::HISTORY));
         if !keeps_history {
             return Vec::new();
@@ -35,7 +36,7 @@ impl Model {
     }
 
     /// Returns an account's open reservations, oldest first.
-    pub fn pendings_of(&self, id: AccountId) -> Vec<OpenPending> {
+    pub fn account_open_pendings(&self, id: AccountId) -> Vec<OpenPending> {
         let open = self.open_pendings().into_iter();
         open.filter(|pending| {
             pending.transfer.debit_account_id == id || pending.transfer.credit_account_id == id
@@ -49,9 +50,9 @@ impl Model {
     }
 
     /// Returns an account with its limit and open reservations.
-    pub fn position(&self, id: AccountId) -> Option<Position> {
-        let account = self.account(id)?;
-        Some(Position { account, limit: self.limit_of(id), pendings: self.pendings_of(id) })
+    pub fn account_position(&self, id: AccountId) -> Option<Position> {
+        let account = self.current_account(id)?;
+        Some(Position { account, limit: self.account_limit(id), pendings: self.account_open_pendings(id) })
     }
 
     /// Returns the accounts that match the filter.
@@ -67,7 +68,7 @@ impl Model {
                     && field_matches(filter.ledger, account.ledger.get())
                     && field_matches(filter.code, account.code.get())
             })
-            .filter_map(|account| self.account(account.id))
+            .filter_map(|account| self.current_account(account.id))
             .collect();
         order_and_limit(results, filter.reversed, filter.limit)
     }
@@ -75,7 +76,7 @@ impl Model {
     /// Returns the transfers that match the filter.
     pub fn query_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
         let results = self
-            .transfers()
+            .accepted_transfers()
             .filter(|transfer| {
                 in_time_range(transfer.timestamp, filter.timestamp_min, filter.timestamp_max)
                     && field_matches(filter.user_data_128, transfer.user_data_128)

@@ -6,7 +6,7 @@ use fen_book::{CreateTransferStatus, Receipt, Timestamp, Transfer};
 
 impl Model {
     /// Posts a batch, and recomputes the balances from the journal up to each transfer.
-    pub(crate) fn receipts(&mut self, events: &[Transfer], timestamp: Timestamp) -> Vec<Receipt> {
+    pub(crate) fn post_with_receipts(&mut self, events: &[Transfer], timestamp: Timestamp) -> Vec<Receipt> {
         let mut receipts = Vec::new();
         for (event, outcome) in events.iter().zip(batch::run(self, events, timestamp)) {
             let mut receipt = Receipt { outcome, debit: None, credit: None };
@@ -14,7 +14,7 @@ impl Model {
                 let is_match = |transfer: &Transfer| transfer.id == event.id;
                 let index = self.journal.iter().position(|entry| entry.transfer().is_some_and(is_match));
                 let prefix = &self.journal[..=index.expect("a created transfer is in the journal")];
-                let transfer = self.transfer(event.id).expect("a created transfer is in the journal");
+                let transfer = self.find_transfer(event.id).expect("a created transfer is in the journal");
                 receipt.debit = Some(recompute_balances(transfer.debit_account_id, prefix));
                 receipt.credit = Some(recompute_balances(transfer.credit_account_id, prefix));
             }

@@ -1,7 +1,7 @@
 //! The rules for posting, reserving and resolving transfers, in the order in which they are checked.
 
-use crate::existing::{self, with_inherited};
-use crate::journal::{ModelEntry, PendingStatus, expiry};
+use crate::existing::{self, inherit_pending_fields};
+use crate::journal::{ModelEntry, PendingStatus, expiry_time};
 use crate::products::is_bank_id;
 use crate::{Model, reject_if};
 use fen_book::CreateTransferStatus as Status;
@@ -18,9 +18,9 @@ impl Model {
         if let Err(status) = well_formed(request) {
             return rejected(status);
         }
-        if let Some(existing) = self.transfer(request.id) {
-            let pending = self.transfer(existing.pending_id);
-            return existing::transfer(request, &existing, pending.as_ref(), clock);
+        if let Some(existing) = self.find_transfer(request.id) {
+            let pending = self.find_transfer(existing.pending_id);
+            return existing::compare_transfer(request, &existing, pending.as_ref(), clock);
         }
         if self.burned.contains(&request.id) {
             return rejected(Status::IdAlreadyFailed);
@@ -56,13 +56,14 @@ impl Model {
         reject_if(request.ledger.is_zero(), Status::LedgerMustNotBeZero)?;
         reject_if(request.code.is_zero(), Status::CodeMustNotBeZero)?;
 
-        let debit = self.opened(request.debit_account_id).ok_or(Status::DebitAccountNotFound)?;
-        let credit = self.opened(request.credit_account_id).ok_or(Status::CreditAccountNotFound)?;
+        let debit = self.account_as_opened(request.debit_account_id).ok_or(Status::DebitAccountNotFound)?;
+        let credit =
+            self.account_as_opened(request.credit_account_id).ok_or(Status::CreditAccountNotFound)?;
         reject_if(debit.ledger != credit.ledger, Status::AccountsMustHaveTheSameLedger)?;
         reject_if(request.ledger != debit.ledger, Status::TransferMustHaveTheSameLedgerAsAccounts)?;
         reject_if(self.is_closed_to_clients(debit.id, pending), Status::DebitAccountIsAControlAccount)?;
         reject_if(self.is_closed_to_clients(credit.id, pending), Status::CreditAccountIsAControlAccount)?;
-        let timestamp = self.timestamp_for(request, &debit, &credit, clock)?;
+        let timestamp = self.transfer_timestamp(request, &debit, &credit, clock)?;
         reject_if(self.is_closed(debit.id), Status::DebitAccountAlreadyClosed)?;
         reject_if(self.is_closed(credit.id), Status::CreditAccountAlreadyClosed)?;
 
@@ -79,7 +80,7 @@ impl Model {
     }
 
     /// Returns a transfer's timestamp: its own if it is imported, otherwise the clock's.
-    fn timestamp_for(
+    fn transfer_timestamp(
         &self,
         request: &Transfer,
         debit: &Account,
@@ -99,7 +100,7 @@ impl Model {
 
     /// Returns whether an imported timestamp is later than every transfer's and differs from every account's.
     fn may_import_transfer_at(&self, timestamp: Timestamp) -> bool {
-        self.transfers().all(|transfer| transfer.timestamp < timestamp)
+        self.accepted_transfers().all(|transfer| transfer.timestamp < timestamp)
             && self.accounts.iter().all(|account| account.timestamp != timestamp)
     }
 
@@ -114,9 +115,9 @@ impl Model {
         reject_if(request.pending_id == request.id, Status::PendingIdMustBeDifferent)?;
         reject_if(!request.timeout.is_zero(), Status::TimeoutReservedForPendingTransfer)?;
 
-        let pending = self.transfer(request.pending_id).ok_or(Status::PendingTransferNotFound)?;
+        let pending = self.find_transfer(request.pending_id).ok_or(Status::PendingTransferNotFound)?;
         reject_if(!pending.flags.contains(TransferFlags::PENDING), Status::PendingTransferNotPending)?;
-        let effective = with_inherited(request, &pending);
+        let effective = inherit_pending_fields(request, &pending);
         reject_if(
             effective.debit_account_id != pending.debit_account_id,
             Status::PendingTransferHasDifferentDebitAccountId,
@@ -136,7 +137,7 @@ impl Model {
             PendingStatus::Voided => return Err(Status::PendingTransferAlreadyVoided),
             PendingStatus::Expired => return Err(Status::PendingTransferExpired),
         }
-        reject_if(expiry(&pending).is_some_and(|end| end <= clock), Status::PendingTransferExpired)?;
+        reject_if(expiry_time(&pending).is_some_and(|end| end <= clock), Status::PendingTransferExpired)?;
         let imported = request.flags.contains(TransferFlags::IMPORTED);
         reject_if(
             imported && !self.may_import_transfer_at(request.timestamp),
@@ -165,15 +166,16 @@ impl Model {
         (credit, credited): (&Account, &Balances),
     ) -> Result<(), Status> {
         let with_limit = |covered: Amount, account: &Account| {
-            covered.checked_add(self.limit_of(account.id)).unwrap_or(Amount::MAX)
+            covered.checked_add(self.account_limit(account.id)).unwrap_or(Amount::MAX)
         };
-        let debits = sum(sum(debited.debits_pending, debited.debits_posted), transfer.amount);
+        let debits = add_amounts(add_amounts(debited.debits_pending, debited.debits_posted), transfer.amount);
         reject_if(
             debit.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
                 && debits > with_limit(debited.credits_posted, debit),
             Status::ExceedsCredits,
         )?;
-        let credits = sum(sum(credited.credits_pending, credited.credits_posted), transfer.amount);
+        let credits =
+            add_amounts(add_amounts(credited.credits_pending, credited.credits_posted), transfer.amount);
         reject_if(
             credit.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
                 && credits > with_limit(credited.debits_posted, credit),
@@ -183,7 +185,7 @@ impl Model {
 
     /// Returns the transfers with these ids, or `None` for an unknown id.
     pub fn lookup_transfers(&self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
-        ids.iter().map(|id| self.transfer(*id)).collect()
+        ids.iter().map(|id| self.find_transfer(*id)).collect()
     }
 }
 
@@ -211,11 +213,11 @@ fn resolves_pending(request: &Transfer) -> bool {
 fn balanced_amount(request: &Transfer, debited: &Balances, credited: &Balances) -> Amount {
     let mut amount = request.amount;
     if request.flags.contains(TransferFlags::BALANCING_DEBIT) {
-        let spent = sum(debited.debits_posted, debited.debits_pending);
+        let spent = add_amounts(debited.debits_posted, debited.debits_pending);
         amount = amount.min(debited.credits_posted.saturating_sub(spent));
     }
     if request.flags.contains(TransferFlags::BALANCING_CREDIT) {
-        let received = sum(credited.credits_posted, credited.credits_pending);
+        let received = add_amounts(credited.credits_posted, credited.credits_pending);
         amount = amount.min(credited.debits_posted.saturating_sub(received));
     }
     amount
@@ -230,13 +232,19 @@ fn reject_overflow(transfer: &Transfer, debited: &Balances, credited: &Balances)
     reject_if(pending && overflows(credited.credits_pending), Status::OverflowsCreditsPending)?;
     reject_if(overflows(debited.debits_posted), Status::OverflowsDebitsPosted)?;
     reject_if(overflows(credited.credits_posted), Status::OverflowsCreditsPosted)?;
-    reject_if(overflows(sum(debited.debits_pending, debited.debits_posted)), Status::OverflowsDebits)?;
-    reject_if(overflows(sum(credited.credits_pending, credited.credits_posted)), Status::OverflowsCredits)?;
+    reject_if(
+        overflows(add_amounts(debited.debits_pending, debited.debits_posted)),
+        Status::OverflowsDebits,
+    )?;
+    reject_if(
+        overflows(add_amounts(credited.credits_pending, credited.credits_posted)),
+        Status::OverflowsCredits,
+    )?;
     reject_if(transfer.timestamp.checked_after(transfer.timeout).is_none(), Status::OverflowsTimeout)
 }
 
 /// Adds two amounts whose sum the rules keep within 128 bits.
-fn sum(one: Amount, other: Amount) -> Amount {
+fn add_amounts(one: Amount, other: Amount) -> Amount {
     one.checked_add(other).expect("pending and posted together stay below 2^128")
 }
 

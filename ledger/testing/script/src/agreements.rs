@@ -15,9 +15,9 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
 use fen_book::purpose::register::{AccountRestrictions, Held};
 use fen_book::receivables::view::ReceivableView;
@@ -25,7 +25,7 @@ use fen_book::{AccountId, Amount, Command, LedgerCode, Reply, TransferId};
 use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Map, Value, json};
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// Executes an agreement command. Returns whether the line was one.
     pub(crate) fn agreement_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
@@ -38,13 +38,13 @@ impl Runner<'_> {
         Ok(true)
     }
 
-    pub(crate) fn account_currency(&mut self, account: AccountId) -> Currency {
+    pub(crate) fn account_currency(&mut self, account: AccountId) -> ScriptCurrency {
         let found = self.subject.lookup_accounts(&[account]).remove(0);
-        Currency::of(found.map_or(LedgerCode::new(156), |account| account.ledger))
+        ScriptCurrency::from_ledger(found.map_or(LedgerCode::new(156), |account| account.ledger))
     }
 
     fn account_ids_json(&mut self, names: &str) -> Value {
-        names.split(',').map(|name| self.names.account(name).get().to_string()).collect()
+        names.split(',').map(|name| self.names.account_id(name).get().to_string()).collect()
     }
 
     /// Sends one operation and outputs its result under a label.
@@ -62,7 +62,7 @@ impl Runner<'_> {
             } else {
                 format!("refused: {status}")
             };
-            self.output.push(output::line(label, &text));
+            self.output.push(output::format_labelled_line(label, &text));
         }
         Ok(())
     }
@@ -77,9 +77,9 @@ impl Runner<'_> {
 
     fn rule_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action =
-            args.optional_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
-        let name = args.required("the account")?;
-        let account = self.names.account(name);
+            args.next_if_one_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
+        let name = args.next_required("the account")?;
+        let account = self.names.account_id(name);
         if action == "show" {
             let agreements = self.subject.spending_rules(account);
             let currency = self.account_currency(account);
@@ -92,10 +92,10 @@ impl Runner<'_> {
         for (key, value) in args.unused_options() {
             let (key, value) = match key {
                 "payees" => (key, self.account_ids_json(value)),
-                "rest_to" => (key, json!(self.names.account(value).get().to_string())),
+                "rest_to" => (key, json!(self.names.account_id(value).get().to_string())),
                 "codes" => ("payee_codes", value.split(',').map(Value::from).collect()),
                 "payment_max" | "day_max" | "total_max" => {
-                    (key, json!(self.account_currency(account).amount(value)?.get().to_string()))
+                    (key, json!(self.account_currency(account).parse_amount(value)?.get().to_string()))
                 }
                 other => (other, json!(value)),
             };
@@ -105,33 +105,39 @@ impl Runner<'_> {
     }
 
     fn hold_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let action = args.optional_of(&["place", "release"]).ok_or("expected place or release after hold")?;
-        let name = args.required("the account")?;
-        let account = self.names.account(name);
-        let reference = args.option("reference").ok_or("reference= is missing")?;
+        let action =
+            args.next_if_one_of(&["place", "release"]).ok_or("expected place or release after hold")?;
+        let name = args.next_required("the account")?;
+        let account = self.names.account_id(name);
+        let reference = args.take_option("reference").ok_or("reference= is missing")?;
         let mut fields = Map::new();
         let mut put = |key: &str, value: Value| fields.insert(key.to_owned(), value);
         put("op", json!(if action == "place" { "hold" } else { "release" }));
         put("account_id", json!(account.get().to_string()));
-        put("reference", json!(self.names.transfer(reference).get().to_string()));
-        if let Some(amount) = args.optional() {
-            put("amount", json!(self.account_currency(account).amount(amount)?.get().to_string()));
+        put("reference", json!(self.names.transfer_id(reference).get().to_string()));
+        if let Some(amount) = args.next_optional() {
+            put("amount", json!(self.account_currency(account).parse_amount(amount)?.get().to_string()));
         }
-        if let Some(left) = args.option("left") {
-            put("left", json!(self.account_currency(account).amount(left)?.get().to_string()));
+        if let Some(left) = args.take_option("left") {
+            put("left", json!(self.account_currency(account).parse_amount(left)?.get().to_string()));
         }
-        if let Some(names) = args.option("released_by") {
+        if let Some(names) = args.take_option("released_by") {
             put("released_by", self.account_ids_json(names));
         }
-        if let Some(by) = args.option("by") {
-            put("by", json!(self.names.account(by).get().to_string()));
+        if let Some(by) = args.take_option("by") {
+            put("by", json!(self.names.account_id(by).get().to_string()));
         }
         self.send_agreement(reference, fields)
     }
 
-    fn show_agreements(&mut self, name: &str, agreements: Option<&AccountRestrictions>, currency: Currency) {
+    fn show_agreements(
+        &mut self,
+        name: &str,
+        agreements: Option<&AccountRestrictions>,
+        currency: ScriptCurrency,
+    ) {
         let Some(agreements) = agreements else {
-            self.output.push(output::line(name, "has no rule and no holds"));
+            self.output.push(output::format_labelled_line(name, "has no rule and no holds"));
             return;
         };
         let plural = if agreements.payments == 1 { "payment" } else { "payments" };
@@ -140,7 +146,7 @@ impl Runner<'_> {
             Some(_) => format!("spent {spent} in {} {plural} under its rule", agreements.payments),
             None => "has no rule".to_owned(),
         };
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
         for (reference, held) in &agreements.holds {
             let reference = self.names.transfer_name(TransferId::new(*reference));
             let waits: Vec<String> = held.waits_for().map(|party| self.names.account_name(party)).collect();
@@ -154,23 +160,23 @@ impl Runner<'_> {
     }
 
     fn receivable_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let action = args.optional_of(&["confirm", "pass", "sell", "show"]);
+        let action = args.next_if_one_of(&["confirm", "pass", "sell", "show"]);
         let action = action.ok_or("expected confirm, pass, sell or show after receivable")?;
-        let claim = args.required("the receivable's name")?;
-        let claim_id = self.names.loan(claim);
+        let claim = args.next_required("the receivable's name")?;
+        let claim_id = self.names.loan_id(claim);
         if action == "show" {
             let view =
                 self.subject.receivable(claim_id).ok_or_else(|| format!("{claim} is not a receivable"))?;
             self.show_receivable(claim, &view);
             return Ok(());
         }
-        let from = self.names.account(args.required("the source account")?);
+        let from = self.names.account_id(args.next_required("the source account")?);
         if !args.consume_next_if("->") {
             return Err("-> is missing".to_owned());
         }
-        let to = self.names.account(args.required("the destination account")?);
+        let to = self.names.account_id(args.next_required("the destination account")?);
         let currency = self.account_currency(from);
-        let amount = currency.amount(args.required("the amount")?)?;
+        let amount = currency.parse_amount(args.next_required("the amount")?)?;
         let mut fields = Map::new();
         let mut put = |key: &str, value: Value| fields.insert(key.to_owned(), value);
         put("op", json!(format!("{action}_receivable")));
@@ -180,24 +186,24 @@ impl Runner<'_> {
             put("id", json!(claim_id.to_string()));
             put("debtor_account_id", from);
             put("supplier_account_id", to);
-            put("due_on", json!(args.option("due").ok_or("due= is missing")?));
-            if let Some(rate) = args.option("penalty_rate") {
+            put("due_on", json!(args.take_option("due").ok_or("due= is missing")?));
+            if let Some(rate) = args.take_option("penalty_rate") {
                 put("penalty_rate", json!(rate));
             }
-            if let Some(product) = args.option("overdue_product") {
-                put("overdue_product_id", json!(self.names.product(product).to_string()));
+            if let Some(product) = args.take_option("overdue_product") {
+                put("overdue_product_id", json!(self.names.product_id(product).to_string()));
             }
             claim
         } else {
-            let id = args.option("id").ok_or("id= is missing")?;
-            put("id", json!(self.names.transfer(id).get().to_string()));
+            let id = args.take_option("id").ok_or("id= is missing")?;
+            put("id", json!(self.names.transfer_id(id).get().to_string()));
             put("receivable_id", json!(claim_id.to_string()));
             put("from_account_id", from);
             put("to_account_id", to);
-            put("recourse", json!(args.flag("recourse")?));
+            put("recourse", json!(args.take_flag_option("recourse")?));
             if action == "sell" {
-                let price = args.option("for").ok_or("for= is missing")?;
-                put("price", json!(currency.amount(price)?.get().to_string()));
+                let price = args.take_option("for").ok_or("for= is missing")?;
+                put("price", json!(currency.parse_amount(price)?.get().to_string()));
             }
             id
         };
@@ -205,7 +211,7 @@ impl Runner<'_> {
     }
 
     fn show_receivable(&mut self, claim: &str, view: &ReceivableView) {
-        let currency = Currency::of(view.ledger);
+        let currency = ScriptCurrency::from_ledger(view.ledger);
         let state = match (view.outstanding.is_zero(), view.days_past_due) {
             (true, _) => "paid".to_owned(),
             (false, 0) => format!("{} due on {}", currency.print(view.outstanding), view.due_on),
@@ -216,7 +222,7 @@ impl Runner<'_> {
                 view.class.name().replace('_', " ")
             ),
         };
-        self.output.push(output::line(claim, &state));
+        self.output.push(output::format_labelled_line(claim, &state));
         for holding in &view.holdings {
             let recourse: Vec<String> =
                 holding.recourse_to.iter().map(|account| self.names.account_name(*account)).collect();
@@ -246,6 +252,6 @@ impl Runner<'_> {
     }
 }
 
-fn format_held_amount(held: &Held, currency: Currency) -> String {
+fn format_held_amount(held: &Held, currency: ScriptCurrency) -> String {
     if held.amount.is_max() { "everything".to_owned() } else { currency.print(held.amount) }
 }

@@ -10,7 +10,7 @@ pub(crate) struct ScriptArgs<'a> {
 }
 
 impl<'a> ScriptArgs<'a> {
-    pub(crate) fn of(line: &'a str) -> Self {
+    pub(crate) fn from_line(line: &'a str) -> Self {
         let mut positional = Vec::new();
         let mut options = Vec::new();
         for argument in line.split_whitespace() {
@@ -23,19 +23,19 @@ impl<'a> ScriptArgs<'a> {
     }
 
     /// Returns the next positional argument, or an error that names what is missing.
-    pub(crate) fn required(&mut self, description: &str) -> Result<&'a str, String> {
-        self.optional().ok_or_else(|| format!("{description} is missing"))
+    pub(crate) fn next_required(&mut self, description: &str) -> Result<&'a str, String> {
+        self.next_optional().ok_or_else(|| format!("{description} is missing"))
     }
 
     /// Returns the next positional argument, if any.
-    pub(crate) fn optional(&mut self) -> Option<&'a str> {
+    pub(crate) fn next_optional(&mut self) -> Option<&'a str> {
         let argument = self.positional.get(self.next).copied();
         self.next += usize::from(argument.is_some());
         argument
     }
 
     /// Returns the next positional argument if it is one of the given values.
-    pub(crate) fn optional_of(&mut self, choices: &[&str]) -> Option<&'a str> {
+    pub(crate) fn next_if_one_of(&mut self, choices: &[&str]) -> Option<&'a str> {
         let argument = self.positional.get(self.next).copied().filter(|argument| choices.contains(argument));
         self.next += usize::from(argument.is_some());
         argument
@@ -60,29 +60,32 @@ impl<'a> ScriptArgs<'a> {
     }
 
     /// Returns all remaining positional arguments as one name: "card-1 post".
-    pub(crate) fn rest(&mut self) -> String {
+    pub(crate) fn take_rest_joined(&mut self) -> String {
         let rest = self.positional[self.next..].join(" ");
         self.next = self.positional.len();
         rest
     }
 
     /// Returns the value of an option, if present.
-    pub(crate) fn option(&mut self, key: &str) -> Option<&'a str> {
+    pub(crate) fn take_option(&mut self, key: &str) -> Option<&'a str> {
         let option = self.options.iter_mut().find(|(name, _, _)| *name == key)?;
         option.2 = true;
         Some(option.1)
     }
 
     /// Returns the value of an option as a number, if present.
-    pub(crate) fn number<T: std::str::FromStr>(&mut self, key: &str) -> Result<Option<T>, String> {
-        self.option(key)
+    pub(crate) fn take_number_option<T: std::str::FromStr>(
+        &mut self,
+        key: &str,
+    ) -> Result<Option<T>, String> {
+        self.take_option(key)
             .map(|text| text.parse().map_err(|_| format!("{key}={text} is not a number in range")))
             .transpose()
     }
 
     /// Returns whether the option is set to `yes`.
-    pub(crate) fn flag(&mut self, key: &str) -> Result<bool, String> {
-        match self.option(key) {
+    pub(crate) fn take_flag_option(&mut self, key: &str) -> Result<bool, String> {
+        match self.take_option(key) {
             None | Some("no") => Ok(false),
             Some("yes") => Ok(true),
             Some(other) => Err(format!("{key}={other} is neither yes nor no")),
@@ -90,7 +93,7 @@ impl<'a> ScriptArgs<'a> {
     }
 
     /// Consumes and returns all options in their original order.
-    pub(crate) fn all_options(&mut self) -> Vec<(&'a str, &'a str)> {
+    pub(crate) fn take_all_options(&mut self) -> Vec<(&'a str, &'a str)> {
         for option in &mut self.options {
             option.2 = true;
         }

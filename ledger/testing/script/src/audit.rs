@@ -2,14 +2,14 @@
 //! transfers.
 
 use crate::Subject;
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use fen_book::{Account, QueryFilter, Transfer, TransferFlags};
 use num_bigint::BigUint;
 use std::collections::BTreeMap;
 
 /// The totals of a ledger's accounts and transfers. They can exceed 2^128 even though no single account does.
 #[derive(Default)]
-struct Totals {
+struct AuditedLedgerTotals {
     debits_posted: BigUint,
     credits_posted: BigUint,
     debits_pending: BigUint,
@@ -23,8 +23,8 @@ pub(crate) fn audit_ledgers(subject: &mut dyn Subject) -> Result<Vec<String>, St
     let accounts = subject.query_accounts(&everything);
     let transfers = subject.query_transfers(&everything);
     let mut lines = Vec::new();
-    for (ledger, totals) in totals(&accounts, &transfers) {
-        let currency = Currency::of(ledger.into());
+    for (ledger, totals) in totals_by_ledger(&accounts, &transfers) {
+        let currency = ScriptCurrency::from_ledger(ledger.into());
         let currency_code = currency.name();
         let print = |sum: &BigUint| currency.print_sum(sum);
         let posted_equation =
@@ -60,8 +60,8 @@ pub(crate) fn audit_loans(subject: &mut dyn Subject) -> Result<String, String> {
     if errors.is_empty() { Ok("audit: loans = control accounts".to_owned()) } else { Err(errors.join("; ")) }
 }
 
-fn totals(accounts: &[Account], transfers: &[Transfer]) -> BTreeMap<u32, Totals> {
-    let mut ledgers: BTreeMap<u32, Totals> = BTreeMap::new();
+fn totals_by_ledger(accounts: &[Account], transfers: &[Transfer]) -> BTreeMap<u32, AuditedLedgerTotals> {
+    let mut ledgers: BTreeMap<u32, AuditedLedgerTotals> = BTreeMap::new();
     for account in accounts {
         let totals = ledgers.entry(account.ledger.get()).or_default();
         totals.debits_posted += account.debits_posted.get();

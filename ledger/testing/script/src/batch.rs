@@ -24,7 +24,7 @@ pub(crate) enum ChainTermination {
 
 /// The events collected since `batch` or `chain`.
 #[derive(Default)]
-pub(crate) struct Batch {
+pub(crate) struct ScriptBatch {
     pub(crate) accounts: Vec<(AccountOpening, OutputFormat)>,
     pub(crate) transfers: Vec<(Transfer, OutputFormat)>,
     /// Set while inside `chain`.

@@ -13,15 +13,15 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::{Amount, LedgerCode};
 use fen_json::report::Report;
 use serde_json::{Map, Value, json};
 
 /// The verb of each query, its operation, the field that holds its rows, and the fields to print.
-const QUERIES: [[&str; 4]; 5] = [
+const QUERY_DEFINITIONS: [[&str; 4]; 5] = [
     ["work-list", "get_work_list", "loans", "days_past_due overdue principal officer"],
     ["dues", "get_dues", "loans", "next_due_on next_due"],
     [
@@ -43,7 +43,7 @@ const AMOUNT_FIELDS: [&str; 9] =
     ["overdue", "principal", "next_due", "due", "collected", "disbursed", "written_off", "amount", "paid"];
 
 /// Formats those of an object's fields that have a value.
-fn format_fields(object: &Value, names: &str, currency: Currency) -> String {
+fn format_fields(object: &Value, names: &str, currency: ScriptCurrency) -> String {
     let field = |name: &str| {
         let text = object[name].as_str().map_or_else(|| object[name].to_string(), str::to_owned);
         let text = match text.parse::<i128>().ok().filter(|_| AMOUNT_FIELDS.contains(&name)) {
@@ -61,18 +61,18 @@ fn format_fields(object: &Value, names: &str, currency: Currency) -> String {
     names.split(' ').filter_map(field).collect::<Vec<_>>().join(", ")
 }
 
-fn currency_of(object: &Value) -> Currency {
+fn object_currency(object: &Value) -> ScriptCurrency {
     let ledger = object["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok());
-    Currency::of(LedgerCode::new(ledger.unwrap_or_default()))
+    ScriptCurrency::from_ledger(LedgerCode::new(ledger.unwrap_or_default()))
 }
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// Executes a command for collections. Returns whether the line was one.
     pub(crate) fn collections_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
-        if let Some(query) = QUERIES.iter().find(|query| query[0] == verb) {
+        if let Some(query) = QUERY_DEFINITIONS.iter().find(|query| query[0] == verb) {
             self.show_rows(query, args)?;
         } else if verb == "case" {
-            self.show_case(args.required("the loan's name")?)?;
+            self.show_case(args.next_required("the loan's name")?)?;
         } else if ["assign-loan", "promise-to-pay", "remind"].contains(&verb) {
             self.send_collection_order(verb, args)?;
         } else {
@@ -82,15 +82,15 @@ impl Runner<'_> {
     }
 
     fn send_collection_order(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let account = self.names.account(args.required("the account")?);
+        let account = self.names.account_id(args.next_required("the account")?);
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(verb.replace('-', "_")));
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
         for (key, value) in args.unused_options() {
             let (key, value) = match key {
-                "loan" => ("loan_id", self.names.loan(value).to_string()),
-                "id" => (key, self.names.transfer(value).get().to_string()),
-                "amount" => (key, self.account_currency(account).amount(value)?.get().to_string()),
+                "loan" => ("loan_id", self.names.loan_id(value).to_string()),
+                "id" => (key, self.names.transfer_id(value).get().to_string()),
+                "amount" => (key, self.account_currency(account).parse_amount(value)?.get().to_string()),
                 _ => (key, value.to_owned()),
             };
             fields.insert(key.to_owned(), json!(value));
@@ -118,7 +118,7 @@ impl Runner<'_> {
         let result = self.run_report(&request)?;
         self.output.push((*verb).to_owned());
         for row in result[*rows].as_array().into_iter().flatten() {
-            let text = format_fields(row, names, currency_of(row));
+            let text = format_fields(row, names, object_currency(row));
             let account = row["account_id"].as_str().and_then(|id| id.parse().ok());
             self.output.push(match account {
                 Some(id) => output::list_line(&self.names.account_name(fen_book::AccountId::new(id)), &text),
@@ -129,11 +129,11 @@ impl Runner<'_> {
     }
 
     fn show_case(&mut self, name: &str) -> Result<(), String> {
-        let id = self.names.loan(name).to_string();
+        let id = self.names.loan_id(name).to_string();
         let case = self.run_report(&json!({"op": "lookup_collection_cases", "ids": [id]}))?;
         let (names, currency) =
-            ("days_past_due overdue officer branch reminders reminded_on", currency_of(&case));
-        self.output.push(output::line(name, &format_fields(&case, names, currency)));
+            ("days_past_due overdue officer branch reminders reminded_on", object_currency(&case));
+        self.output.push(output::format_labelled_line(name, &format_fields(&case, names, currency)));
         for promise in case["promises"].as_array().into_iter().flatten() {
             self.output.push(output::list_line(
                 "promise",

@@ -16,7 +16,7 @@
 use crate::args::ScriptArgs;
 use crate::loans::{load_example_product, set_field};
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
 use fen_book::{AccountFilter, Amount, Command, EVENTS_MAX, Reply};
@@ -32,14 +32,14 @@ const POSTING_LABELS: [(u16, &str); 5] = [
     (SWEEP_CODE, "swept"),
 ];
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// Executes a deposit command. Returns whether the line was one.
     pub(crate) fn deposit_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         if verb != "deposit" {
             return Ok(false);
         }
-        let action = args.required("the deposit action")?;
-        let name = args.required("the name")?;
+        let action = args.next_required("the deposit action")?;
+        let name = args.next_required("the name")?;
         match action {
             "product" => self.deposit_product(name, args)?,
             "postings" => self.deposit_postings(name),
@@ -50,7 +50,7 @@ impl Runner<'_> {
     }
 
     fn deposit_product(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let mut product = load_example_product("deposits", args.option("from").unwrap_or(name))?;
+        let mut product = load_example_product("deposits", args.take_option("from").unwrap_or(name))?;
         for (key, value) in args.unused_options() {
             if value.starts_with('[') {
                 let list = serde_json::from_str(value).map_err(|error| format!("{key}: {error}"))?;
@@ -66,7 +66,7 @@ impl Runner<'_> {
     }
 
     fn deposit_action(&mut self, action: &str, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let account = self.names.account(name);
+        let account = self.names.account_id(name);
         let (op, success_text) = match action {
             "open" => ("open_deposit", "opened"),
             "close" => ("close_deposit", "closed"),
@@ -81,14 +81,14 @@ impl Runner<'_> {
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
         for (key, value) in args.unused_options() {
             let (key, value) = match key {
-                "of" => ("product_id", json!(self.names.product(value).to_string())),
-                "to" => (key, json!(self.names.account(value).get().to_string())),
-                "transfer" => ("transfer_id", json!(self.names.transfer(value).get().to_string())),
+                "of" => ("product_id", json!(self.names.product_id(value).to_string())),
+                "to" => (key, json!(self.names.account_id(value).get().to_string())),
+                "transfer" => ("transfer_id", json!(self.names.transfer_id(value).get().to_string())),
                 "on" if action == "value" => ("value_on", json!(value)),
                 "on" => ("effective_on", json!(value)),
                 "renews" => (key, json!(value == "yes")),
                 "ceiling" | "floor" => {
-                    (key, json!(self.account_currency(account).amount(value)?.get().to_string()))
+                    (key, json!(self.account_currency(account).parse_amount(value)?.get().to_string()))
                 }
                 other => (other, json!(value)),
             };
@@ -125,14 +125,14 @@ impl Runner<'_> {
                     "exists" => "exists".to_owned(),
                     rejection => format!("refused: {rejection}"),
                 };
-                self.output.push(output::line(label, &text));
+                self.output.push(output::format_labelled_line(label, &text));
             }
         }
         Ok(())
     }
 
     fn deposit_postings(&mut self, name: &str) {
-        let account_id = self.names.account(name);
+        let account_id = self.names.account_id(name);
         let currency = self.account_currency(account_id);
         let limit = u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX);
         let filter =
@@ -148,7 +148,7 @@ impl Runner<'_> {
     }
 
     fn show_deposit(&mut self, name: &str) -> Result<(), String> {
-        let account_id = self.names.account(name);
+        let account_id = self.names.account_id(name);
         let currency = self.account_currency(account_id);
         let view = self.subject.deposit(account_id).ok_or_else(|| format!("{name} is not a deposit"))?;
         let money = |minor: i128| {
@@ -167,7 +167,7 @@ impl Runner<'_> {
                 )
             }
         };
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
         Ok(())
     }
 }

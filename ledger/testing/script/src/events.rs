@@ -2,9 +2,9 @@
 
 use crate::args::ScriptArgs;
 use crate::batch::OutputFormat;
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use crate::raw::{self, TimeContext};
-use crate::run::{LineKind, Runner};
+use crate::run::{LineKind, ScriptRunner};
 use crate::time;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LedgerCode, LimitChange,
@@ -17,14 +17,14 @@ const DEFAULT_PENDING_TIMEOUT: &str = "7d";
 /// The ledger used when neither account of a transfer exists: CNY.
 const FALLBACK_LEDGER: LedgerCode = LedgerCode::new(156);
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// `open NAME CURRENCY [overdraft=yes] [kind=asset] [history=yes] [closed=yes] [at=MOMENT] [limit=AMOUNT]
     /// [balance=AMOUNT against=NAME id=NAME] ...`
     pub(crate) fn open(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the account's name")?;
-        let currency = Currency::named(args.required("the currency")?)?;
-        let overdraft = args.flag("overdraft")?;
-        let is_asset = match args.option("kind") {
+        let name = args.next_required("the account's name")?;
+        let currency = ScriptCurrency::from_name(args.next_required("the currency")?)?;
+        let overdraft = args.take_flag_option("overdraft")?;
+        let is_asset = match args.take_option("kind") {
             None => false,
             Some("asset") => true,
             Some(other) => return Err(format!("kind={other}: the only supported kind is asset")),
@@ -34,36 +34,39 @@ impl Runner<'_> {
             (false, false) => AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
             (false, true) => AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS,
         };
-        if args.flag("history")? {
+        if args.take_flag_option("history")? {
             flags = flags.with(AccountFlags::HISTORY);
         }
-        if args.flag("closed")? {
+        if args.take_flag_option("closed")? {
             flags = flags.with(AccountFlags::CLOSED);
         }
-        let imported = args.option("at").map(time::parse_timestamp).transpose()?;
+        let imported = args.take_option("at").map(time::parse_timestamp).transpose()?;
         if imported.is_some() {
             flags = flags.with(AccountFlags::IMPORTED);
         }
         let account = Account {
-            id: self.names.account(name),
+            id: self.names.account_id(name),
             ledger: currency.ledger,
-            code: Code::new(args.number("code")?.unwrap_or(1)),
-            user_data_128: args.number("user_data_128")?.unwrap_or(0),
-            user_data_64: args.number("user_data_64")?.unwrap_or(0),
-            user_data_32: args.number("user_data_32")?.unwrap_or(0),
+            code: Code::new(args.take_number_option("code")?.unwrap_or(1)),
+            user_data_128: args.take_number_option("user_data_128")?.unwrap_or(0),
+            user_data_64: args.take_number_option("user_data_64")?.unwrap_or(0),
+            user_data_32: args.take_number_option("user_data_32")?.unwrap_or(0),
             flags,
             timestamp: imported.unwrap_or_default(),
             ..Account::default()
         };
         let mut opening = AccountOpening { account, ..AccountOpening::default() };
-        opening.limit =
-            args.option("limit").map(|text| currency.amount(text)).transpose()?.unwrap_or_default();
-        if let Some(balance) = args.option("balance") {
-            let balance = currency.amount(balance)?;
+        opening.limit = args
+            .take_option("limit")
+            .map(|text| currency.parse_amount(text))
+            .transpose()?
+            .unwrap_or_default();
+        if let Some(balance) = args.take_option("balance") {
+            let balance = currency.parse_amount(balance)?;
             *(if is_asset { &mut opening.opening_debit } else { &mut opening.opening_credit }) = balance;
             opening.contra_account_id =
-                self.names.account(args.option("against").ok_or("against= is missing")?);
-            opening.transfer_id = self.names.transfer(args.option("id").ok_or("id= is missing")?);
+                self.names.account_id(args.take_option("against").ok_or("against= is missing")?);
+            opening.transfer_id = self.names.transfer_id(args.take_option("id").ok_or("id= is missing")?);
         }
         self.add_account(opening, OutputFormat::Text(name.to_owned()));
         Ok(())
@@ -71,10 +74,10 @@ impl Runner<'_> {
 
     /// `limit NAME AMOUNT`
     pub(crate) fn limit_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the account's name")?;
-        let account_id = self.names.account(name);
-        let currency = self.currency_of(account_id, account_id);
-        let limit = currency.amount(args.required("the limit")?)?;
+        let name = args.next_required("the account's name")?;
+        let account_id = self.names.account_id(name);
+        let currency = self.transfer_currency(account_id, account_id);
+        let limit = currency.parse_amount(args.next_required("the limit")?)?;
         self.send_limit(name, LimitChange { account_id, limit });
         Ok(())
     }
@@ -85,9 +88,9 @@ impl Runner<'_> {
         args: &mut ScriptArgs<'_>,
         flags: TransferFlags,
     ) -> Result<(), String> {
-        let pending_id = self.names.transfer(args.required("a pending transfer of the chain")?);
-        let name = args.option("id").ok_or("id= is missing")?;
-        let id = self.names.transfer(name);
+        let pending_id = self.names.transfer_id(args.next_required("a pending transfer of the chain")?);
+        let name = args.take_option("id").ok_or("id= is missing")?;
+        let id = self.names.transfer_id(name);
         self.send_chain_end(name, ChainEnd { id, pending_id, flags, reserved: [0; 7] });
         Ok(())
     }
@@ -99,28 +102,28 @@ impl Runner<'_> {
         args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
     ) -> Result<(), String> {
-        let debit = self.names.account(args.required("the payer")?);
+        let debit = self.names.account_id(args.next_required("the payer")?);
         if !args.consume_next_if("->") {
             return Err("expected `->` between the payer and the payee".to_owned());
         }
-        let credit = self.names.account(args.required("the payee")?);
-        let currency = self.currency_of(debit, credit);
+        let credit = self.names.account_id(args.next_required("the payee")?);
+        let currency = self.transfer_currency(debit, credit);
         let mut transfer = common_fields(args)?;
         transfer.debit_account_id = debit;
         transfer.credit_account_id = credit;
-        transfer.amount = currency.amount(args.required("the amount")?)?;
+        transfer.amount = currency.parse_amount(args.next_required("the amount")?)?;
         transfer.ledger = currency.ledger;
-        transfer.code = Code::new(args.number("code")?.unwrap_or(1));
+        transfer.code = Code::new(args.take_number_option("code")?.unwrap_or(1));
         transfer.flags = transfer.flags.with(kind);
         if kind == TransferFlags::PENDING && !transfer.flags.contains(TransferFlags::IMPORTED) {
-            let timeout = args.option("timeout").unwrap_or(DEFAULT_PENDING_TIMEOUT);
+            let timeout = args.take_option("timeout").unwrap_or(DEFAULT_PENDING_TIMEOUT);
             let seconds = if timeout == "none" { 0 } else { time::parse_duration_seconds(timeout)? };
             transfer.timeout = TimeoutSeconds::new(seconds);
         }
         let balancing = (TransferFlags::BALANCING_DEBIT, TransferFlags::BALANCING_CREDIT);
         let closing = (TransferFlags::CLOSING_DEBIT, TransferFlags::CLOSING_CREDIT);
         for (option, (on_debit, on_credit)) in [("balancing", balancing), ("closing", closing)] {
-            transfer.flags = match args.option(option) {
+            transfer.flags = match args.take_option(option) {
                 None => transfer.flags,
                 Some("debit") => transfer.flags.with(on_debit),
                 Some("credit") => transfer.flags.with(on_credit),
@@ -128,9 +131,9 @@ impl Runner<'_> {
                 Some(other) => return Err(format!("{option}={other} is not one of debit, credit, both")),
             };
         }
-        let name = args.option("id").ok_or("id= is missing")?;
-        transfer.id = self.names.transfer(name);
-        let with_balances = args.flag("balances")?;
+        let name = args.take_option("id").ok_or("id= is missing")?;
+        transfer.id = self.names.transfer_id(name);
+        let with_balances = args.take_flag_option("balances")?;
         let output_format = if with_balances { OutputFormat::Receipt } else { OutputFormat::Text };
         self.add_transfer(transfer, output_format(name.to_owned()));
         Ok(())
@@ -142,22 +145,23 @@ impl Runner<'_> {
         args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
     ) -> Result<(), String> {
-        let pending_name = args.required("the pending transfer")?;
-        let pending_id = self.names.transfer(pending_name);
+        let pending_name = args.next_required("the pending transfer")?;
+        let pending_id = self.names.transfer_id(pending_name);
         let posts = kind == TransferFlags::POST_PENDING_TRANSFER;
         let mut transfer = common_fields(args)?;
         transfer.pending_id = pending_id;
         transfer.flags = transfer.flags.with(kind);
-        transfer.code = Code::new(args.number("code")?.unwrap_or(0));
-        let currency = Currency::of(self.ledgers.get(&pending_id).copied().unwrap_or(FALLBACK_LEDGER));
-        transfer.amount = match args.optional() {
-            Some(amount) => currency.amount(amount)?,
+        transfer.code = Code::new(args.take_number_option("code")?.unwrap_or(0));
+        let currency =
+            ScriptCurrency::from_ledger(self.ledgers.get(&pending_id).copied().unwrap_or(FALLBACK_LEDGER));
+        transfer.amount = match args.next_optional() {
+            Some(amount) => currency.parse_amount(amount)?,
             None if posts => Amount::MAX,
             None => Amount::ZERO,
         };
-        let label = args.option("id");
+        let label = args.take_option("id");
         let name = label.map_or_else(|| self.unused_name(pending_name, posts), str::to_owned);
-        transfer.id = self.names.transfer(&name);
+        transfer.id = self.names.transfer_id(&name);
         self.add_transfer(transfer, OutputFormat::Text(label.unwrap_or(pending_name).to_owned()));
         Ok(())
     }
@@ -175,10 +179,13 @@ impl Runner<'_> {
     }
 
     /// Returns the currency of a line's amount: the payer's, or the payee's if the payer does not exist.
-    fn currency_of(&mut self, debit: AccountId, credit: AccountId) -> Currency {
+    fn transfer_currency(&mut self, debit: AccountId, credit: AccountId) -> ScriptCurrency {
         let found = self.subject.lookup_accounts(&[debit, credit]);
         let account = found.into_iter().flatten().next();
-        account.map_or_else(|| Currency::of(FALLBACK_LEDGER), |account| Currency::of(account.ledger))
+        account.map_or_else(
+            || ScriptCurrency::from_ledger(FALLBACK_LEDGER),
+            |account| ScriptCurrency::from_ledger(account.ledger),
+        )
     }
 
     /// Parses an event given field by field. `again` starts from the previous one.
@@ -188,7 +195,7 @@ impl Runner<'_> {
         kind: LineKind,
         verb: &str,
     ) -> Result<(), String> {
-        let fields = args.all_options();
+        let fields = args.take_all_options();
         let timestamps = self.referenced_timestamps(fields.iter().filter(|(field, _)| *field == "timestamp"));
         let timestamp_of_name = |name: &str| {
             timestamps.iter().find(|(record_name, _)| record_name == name).map(|(_, timestamp)| *timestamp)
@@ -235,7 +242,7 @@ impl Runner<'_> {
         for (_, value) in fields {
             let name = value.rsplit_once(['+', '-']).map_or(*value, |(name, _)| name);
             for name in [*value, name] {
-                if let Some(timestamp) = self.timestamp_of(name) {
+                if let Some(timestamp) = self.lookup_timestamp(name) {
                     timestamps.push((name.to_owned(), timestamp));
                 }
             }
@@ -246,11 +253,11 @@ impl Runner<'_> {
 
 /// Parses the options common to all transfers into an otherwise empty transfer.
 fn common_fields(args: &mut ScriptArgs<'_>) -> Result<Transfer, String> {
-    let imported = args.option("at").map(time::parse_timestamp).transpose()?;
+    let imported = args.take_option("at").map(time::parse_timestamp).transpose()?;
     Ok(Transfer {
-        user_data_128: args.number("user_data_128")?.unwrap_or(0),
-        user_data_64: args.number("user_data_64")?.unwrap_or(0),
-        user_data_32: args.number("user_data_32")?.unwrap_or(0),
+        user_data_128: args.take_number_option("user_data_128")?.unwrap_or(0),
+        user_data_64: args.take_number_option("user_data_64")?.unwrap_or(0),
+        user_data_32: args.take_number_option("user_data_32")?.unwrap_or(0),
         flags: if imported.is_some() { TransferFlags::IMPORTED } else { TransferFlags::NONE },
         timestamp: imported.unwrap_or_default(),
         ..Transfer::default()

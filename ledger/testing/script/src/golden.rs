@@ -41,14 +41,14 @@ pub enum ScriptError {
 
 /// The action to take when the output differs from the expected output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Blessing {
+pub enum MismatchAction {
     /// Report an error.
     Check,
     /// Write the new output to the file.
     Bless,
 }
 
-impl Blessing {
+impl MismatchAction {
     /// Returns `Bless` if `FEN_BLESS=1` is set, as it is by `cargo xtask bless`.
     pub fn from_environment() -> Self {
         if std::env::var_os("FEN_BLESS").is_some_and(|value| value == "1") {
@@ -60,29 +60,29 @@ impl Blessing {
 }
 
 /// Returns the scripts for accounts and transfers, `scripts/*.fen`, sorted by name.
-pub fn all() -> Result<Vec<PathBuf>, ScriptError> {
-    scripts_in("scripts")
+pub fn transfer_script_paths() -> Result<Vec<PathBuf>, ScriptError> {
+    script_paths_in("scripts")
 }
 
 /// Returns the loan scripts, `scripts/loans/*.fen`, sorted by name. The model has no loans, so these run only
 /// on the book and on ledgers.
-pub fn loans() -> Result<Vec<PathBuf>, ScriptError> {
-    scripts_in("scripts/loans")
+pub fn loan_script_paths() -> Result<Vec<PathBuf>, ScriptError> {
+    script_paths_in("scripts/loans")
 }
 
 /// Returns the scripts for spending rules, holds and receivables, `scripts/agreements/*.fen`. They run like
 /// the loan scripts.
-pub fn agreements() -> Result<Vec<PathBuf>, ScriptError> {
-    scripts_in("scripts/agreements")
+pub fn agreement_script_paths() -> Result<Vec<PathBuf>, ScriptError> {
+    script_paths_in("scripts/agreements")
 }
 
 /// Returns the scripts for interest-bearing accounts, `scripts/deposits/*.fen`. They run like the loan
 /// scripts.
-pub fn deposits() -> Result<Vec<PathBuf>, ScriptError> {
-    scripts_in("scripts/deposits")
+pub fn deposit_script_paths() -> Result<Vec<PathBuf>, ScriptError> {
+    script_paths_in("scripts/deposits")
 }
 
-fn scripts_in(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
+fn script_paths_in(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
     let file = |source| ScriptError::File { path: directory.clone(), source };
     let mut paths = Vec::new();
@@ -98,9 +98,9 @@ fn scripts_in(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
 
 /// Runs one script on the subject that `open` creates. `open` receives the initial time for the subject's
 /// clock.
-pub fn script<'s>(
+pub fn run_script<'s>(
     path: &Path,
-    blessing: Blessing,
+    blessing: MismatchAction,
     open: impl FnOnce(Timestamp) -> Box<dyn Subject + 's>,
 ) -> Result<ScriptRun, ScriptError> {
     let file = |source| ScriptError::File { path: path.to_owned(), source };
@@ -108,7 +108,7 @@ pub fn script<'s>(
     let sections = file::read(&text);
     let run = run::run(&sections, open(run::initial_time(&sections)))
         .map_err(|reason| ScriptError::Line { path: path.to_owned(), reason })?;
-    if blessing == Blessing::Bless {
+    if blessing == MismatchAction::Bless {
         let blessed = file::write(&sections, &run.output);
         if blessed != text {
             fs::write(path, blessed).map_err(file)?;

@@ -5,7 +5,7 @@ use fen_book::batches::Instruction;
 
 /// The standing orders of a script.
 #[derive(Default)]
-pub(crate) struct Instructions {
+pub(crate) struct ScriptStandingOrders {
     pub(crate) orders: Vec<(Instruction, String)>,
     /// The last day on which they were paid.
     pub(crate) last_paid_on: BusinessDate,

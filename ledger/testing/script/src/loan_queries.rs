@@ -8,7 +8,7 @@
 use crate::args::ScriptArgs;
 use crate::loans::{command_from_fields, format_components, set_field, status_text};
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use crate::subject::{LoanQuery, LoanQueryResult};
 use fen_book::loan::order::LoanAction;
 use fen_json::command::ExecCommand;
@@ -16,12 +16,13 @@ use fen_json::loans::LoanEventRequest;
 use fen_terms::Day;
 use serde_json::{Map, Value};
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// `quote NAME [on=DATE]`, or `preview NAME [on=DATE] OPTIONS`
     pub(crate) fn loan_query(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the loan's name")?;
-        let loan = self.names.loan(name);
-        let on = args.option("on").map(|text| Day::parse(text).ok_or("on= is not a date")).transpose()?;
+        let name = args.next_required("the loan's name")?;
+        let loan = self.names.loan_id(name);
+        let on =
+            args.take_option("on").map(|text| Day::parse(text).ok_or("on= is not a date")).transpose()?;
         let query = if verb == "quote" {
             LoanQuery::Quote(loan, on)
         } else {
@@ -44,7 +45,10 @@ impl Runner<'_> {
             LoanQueryResult::Quote(quote) => {
                 let money = self.money_formatter(name);
                 let (payoff, owed) = (money(quote.payoff), format_components(&quote.owed, &money));
-                self.output.push(output::line(name, &format!("settles at {payoff} on {}: {owed}", quote.on)));
+                self.output.push(output::format_labelled_line(
+                    name,
+                    &format!("settles at {payoff} on {}: {owed}", quote.on),
+                ));
             }
             LoanQueryResult::Preview(view) => {
                 self.output.push(format!("preview of {name}"));
@@ -52,7 +56,7 @@ impl Runner<'_> {
             }
             LoanQueryResult::Rejected(status) => {
                 self.run.loan_statuses.insert(status.name());
-                self.output.push(output::line(name, &status_text(status.name())));
+                self.output.push(output::format_labelled_line(name, &status_text(status.name())));
             }
         }
         Ok(())

@@ -26,9 +26,9 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::loan::command::{LoanCommand, LoanReply, TIMESTAMPS_PER_EVENT};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::{Money, Parts};
@@ -44,13 +44,13 @@ use serde_json::{Map, Value};
 use std::path::Path;
 
 /// The default currency for an unknown loan.
-const CNY: LedgerCode = LedgerCode::new(156);
+const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// Executes a loan line. Returns `false` if the verb is not a loan verb.
     pub(crate) fn loan_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
-            "product" => self.product(args)?,
+            "product" => self.put_loan_product(args)?,
             "day-end" => self.day_end(args)?,
             "loan" => self.show_loan(args)?,
             "instalments" => self.show_instalments(args)?,
@@ -65,11 +65,11 @@ impl Runner<'_> {
         Ok(true)
     }
 
-    fn product(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the product's name")?;
-        let file = args.option("from").unwrap_or(name);
+    fn put_loan_product(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.next_required("the product's name")?;
+        let file = args.take_option("from").unwrap_or(name);
         let mut product = load_example_product("products", file)?;
-        for (key, value) in args.all_options() {
+        for (key, value) in args.take_all_options() {
             if key != "from" {
                 set_field(&mut product, key, value)?;
             }
@@ -89,22 +89,22 @@ impl Runner<'_> {
                 return Err("expected a product reply".to_owned());
             };
             self.run.product_statuses.insert(outcome.status);
-            self.output.push(output::line(name, &status_text(outcome.status.name())));
+            self.output.push(output::format_labelled_line(name, &status_text(outcome.status.name())));
         }
         Ok(())
     }
 
     fn loan_event(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let loan = args.required("the loan's name")?;
-        let loan_id = self.names.loan(loan);
+        let loan = args.next_required("the loan's name")?;
+        let loan_id = self.names.loan_id(loan);
         let mut fields = Map::new();
         let mut put = |key: &str, value: String| fields.insert(key.to_owned(), Value::from(value));
         put("op", verb.replace('-', "_"));
         put("loan_id", loan_id.to_string());
-        let id = args.option("id").ok_or("id= is missing")?;
-        put("id", self.names.transfer(id).get().to_string());
-        if let Some(product) = args.option("of") {
-            let product = self.names.product(product);
+        let id = args.take_option("id").ok_or("id= is missing")?;
+        put("id", self.names.transfer_id(id).get().to_string());
+        if let Some(product) = args.take_option("of") {
+            let product = self.names.product_id(product);
             if let Some(ledger) = self.product_ledgers.get(&product) {
                 self.loan_ledgers.entry(loan_id).or_insert(*ledger);
             }
@@ -117,21 +117,21 @@ impl Runner<'_> {
         } else {
             "to"
         };
-        if let Some(account) = args.option(side) {
-            put("account_id", self.names.account(account).get().to_string());
+        if let Some(account) = args.take_option(side) {
+            put("account_id", self.names.account_id(account).get().to_string());
         }
-        if let Some(event) = args.option("event") {
-            put("event_id", self.names.transfer(event).get().to_string());
+        if let Some(event) = args.take_option("event") {
+            put("event_id", self.names.transfer_id(event).get().to_string());
         }
-        if let Some(kind) = args.optional_of(&["fee", "penalty", "interest", "principal"]) {
+        if let Some(kind) = args.next_if_one_of(&["fee", "penalty", "interest", "principal"]) {
             put("kind", kind.to_owned());
         }
-        if let Some(amount) = args.optional() {
-            let ledger = self.loan_ledgers.get(&loan_id).copied().unwrap_or(CNY);
+        if let Some(amount) = args.next_optional() {
+            let ledger = self.loan_ledgers.get(&loan_id).copied().unwrap_or(CNY_LEDGER);
             let amount = match amount {
-                "payoff" => self.view(loan)?.payoff.to_amount(),
+                "payoff" => self.lookup_loan_view(loan)?.payoff.to_amount(),
                 "due" => DUE,
-                text => Currency::of(ledger).amount(text)?,
+                text => ScriptCurrency::from_ledger(ledger).parse_amount(text)?,
             };
             put(if verb == "sell" { "price" } else { "amount" }, amount.get().to_string());
         }
@@ -157,13 +157,13 @@ impl Runner<'_> {
             } else {
                 status_text(outcome.status.name())
             };
-            self.output.push(output::line(id, &text));
+            self.output.push(output::format_labelled_line(id, &text));
         }
         Ok(())
     }
 
     fn day_end(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let day = args.required("the day")?;
+        let day = args.next_required("the day")?;
         let mut fields = Map::new();
         fields.insert("op".to_owned(), Value::from("day_end"));
         fields.insert("through".to_owned(), Value::from(day));
@@ -195,7 +195,7 @@ impl Runner<'_> {
             } else {
                 status_text(status.name())
             };
-            self.output.push(output::line("day-end", &text));
+            self.output.push(output::format_labelled_line("day-end", &text));
             return self.pay_standing_orders(chunk.business_date);
         }
     }
@@ -208,21 +208,21 @@ impl Runner<'_> {
         reply
     }
 
-    fn view(&mut self, name: &str) -> Result<LoanView, String> {
-        let id = self.names.loan(name);
+    fn lookup_loan_view(&mut self, name: &str) -> Result<LoanView, String> {
+        let id = self.names.loan_id(name);
         self.subject.loan(id).ok_or_else(|| format!("{name} is not a loan"))
     }
 
     pub(crate) fn money_formatter(&mut self, name: &str) -> impl Fn(Money) -> String + use<> {
-        let id = self.names.loan(name);
-        let currency = Currency::of(self.loan_ledgers.get(&id).copied().unwrap_or(CNY));
+        let id = self.names.loan_id(name);
+        let currency = ScriptCurrency::from_ledger(self.loan_ledgers.get(&id).copied().unwrap_or(CNY_LEDGER));
         move |money| format_money(currency, money)
     }
 
     /// `loan NAME`
     fn show_loan(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the loan's name")?;
-        let loan = self.view(name)?;
+        let name = args.next_required("the loan's name")?;
+        let loan = self.lookup_loan_view(name)?;
         let money = self.money_formatter(name);
         let delinquency = &loan.standing;
         let class = delinquency.class.name().replace('_', " ");
@@ -242,14 +242,14 @@ impl Runner<'_> {
             format_components(&loan.outstanding, &money),
             money(loan.payoff)
         );
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
         Ok(())
     }
 
     /// `instalments NAME`
     fn show_instalments(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the loan's name")?;
-        let loan = self.view(name)?;
+        let name = args.next_required("the loan's name")?;
+        let loan = self.lookup_loan_view(name)?;
         self.output.push(format!("instalments of {name}"));
         self.print_rows(name, &loan);
         Ok(())
@@ -278,21 +278,21 @@ impl Runner<'_> {
 
     /// `price NAME`
     fn show_price(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the loan's name")?;
-        let loan = self.view(name)?;
+        let name = args.next_required("the loan's name")?;
+        let loan = self.lookup_loan_view(name)?;
         let cost = loan.annual_cost().map_or_else(|| "nothing".to_owned(), |cost| format!("{cost} % a year"));
         let (percent, per) = (loan.rate.percent, rate_period_name(loan.rate.basis));
-        self.output.push(output::line(name, &format!("{percent} % a {per}, costs {cost}")));
+        self.output.push(output::format_labelled_line(name, &format!("{percent} % a {per}, costs {cost}")));
         Ok(())
     }
 
     /// `entries NAME event=EVENT`
     fn show_entries(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the loan's name")?;
-        let event = args.option("event").ok_or("event= is missing")?;
-        let (loan, id) = (self.names.loan(name), self.names.transfer(event));
+        let name = args.next_required("the loan's name")?;
+        let event = args.take_option("event").ok_or("event= is missing")?;
+        let (loan, id) = (self.names.loan_id(name), self.names.transfer_id(event));
         let first = self.subject.lookup_transfers(&[id]).remove(0).ok_or("the event posted nothing")?;
-        let currency = Currency::of(first.ledger);
+        let currency = ScriptCurrency::from_ledger(first.ledger);
         let found = self.subject.query_transfers(&QueryFilter {
             user_data_128: loan,
             code: first.code.get(),
@@ -325,9 +325,10 @@ impl Runner<'_> {
 
     /// `control PRODUCT`
     fn show_control_accounts(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the product's name")?;
-        let product = self.names.product(name);
-        let currency = Currency::of(self.product_ledgers.get(&product).copied().unwrap_or(CNY));
+        let name = args.next_required("the product's name")?;
+        let product = self.names.product_id(name);
+        let currency =
+            ScriptCurrency::from_ledger(self.product_ledgers.get(&product).copied().unwrap_or(CNY_LEDGER));
         let ids: Vec<_> = Role::ALL.iter().map(|role| control_account(product, *role)).collect();
         self.output.push(format!("control accounts of {name}"));
         let accounts = self.subject.lookup_accounts(&ids);
@@ -367,7 +368,7 @@ pub(crate) fn format_components(components: &Parts, money: &impl Fn(Money) -> St
     if formatted.is_empty() { "nothing".to_owned() } else { formatted.join(" ") }
 }
 
-fn format_money(currency: Currency, money: Money) -> String {
+fn format_money(currency: ScriptCurrency, money: Money) -> String {
     let sign = if money < Money::ZERO { "-" } else { "" };
     format!("{sign}{}", currency.print(Amount::new(money.get().unsigned_abs())))
 }

@@ -10,14 +10,14 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::LedgerCode;
 use fen_book::operations::{OperationArea, RoutingKey, WriteOperation};
 use serde_json::{Map, Value, json};
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// Executes a command for takings loans or security. Returns whether the line was one.
     pub(crate) fn microfinance_line(
         &mut self,
@@ -26,8 +26,8 @@ impl Runner<'_> {
     ) -> Result<bool, String> {
         let operation = WriteOperation::from_name(&verb.replace('-', "_"));
         match (verb, operation.filter(|operation| operation.spec().area == OperationArea::Microfinance)) {
-            ("takings", _) => self.show_takings_loan(args.required("the loan's name")?)?,
-            ("security", _) => self.show_security(args.required("the loan's name")?)?,
+            ("takings", _) => self.show_takings_loan(args.next_required("the loan's name")?)?,
+            ("security", _) => self.show_security(args.next_required("the loan's name")?)?,
             (_, Some(operation)) => self.send_microfinance(verb, operation, args)?,
             (_, None) => return Ok(false),
         }
@@ -42,25 +42,25 @@ impl Runner<'_> {
     ) -> Result<(), String> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(operation.name()));
-        let mut currency = Currency::of(LedgerCode::new(156));
+        let mut currency = ScriptCurrency::from_ledger(LedgerCode::new(156));
         if operation.spec().routing != RoutingKey::AllShards {
-            let account = self.names.account(args.required("the account")?);
+            let account = self.names.account_id(args.next_required("the account")?);
             currency = self.account_currency(account);
             fields.insert("account_id".to_owned(), json!(account.get().to_string()));
         }
         for (key, value) in args.unused_options() {
             let (key, number) = match key {
-                "id" => (key, self.names.transfer(value).get()),
-                "loan" => ("loan_id", self.names.loan(value)),
-                "item" => ("collateral_id", self.names.loan(value)),
-                "product" => ("product_id", self.names.product(value)),
-                "guarantor" => ("guarantor_account_id", self.names.account(value).get()),
-                "owner" => ("owner_account_id", self.names.account(value).get()),
+                "id" => (key, self.names.transfer_id(value).get()),
+                "loan" => ("loan_id", self.names.loan_id(value)),
+                "item" => ("collateral_id", self.names.loan_id(value)),
+                "product" => ("product_id", self.names.product_id(value)),
+                "guarantor" => ("guarantor_account_id", self.names.account_id(value).get()),
+                "owner" => ("owner_account_id", self.names.account_id(value).get()),
                 "amount" | "fee" | "minimum" | "yearly_takings" | "value" => {
-                    (key, currency.amount(value)?.get())
+                    (key, currency.parse_amount(value)?.get())
                 }
                 "members" => {
-                    let members = value.split(',').map(|name| self.names.account(name).get().to_string());
+                    let members = value.split(',').map(|name| self.names.account_id(name).get().to_string());
                     fields.insert(key.to_owned(), members.collect::<Value>());
                     continue;
                 }
@@ -75,9 +75,9 @@ impl Runner<'_> {
     }
 
     fn show_takings_loan(&mut self, name: &str) -> Result<(), String> {
-        let id = self.names.loan(name);
+        let id = self.names.loan_id(name);
         let view = self.subject.takings_loan(id).ok_or_else(|| format!("{name} is not a takings loan"))?;
-        let (loan, currency) = (view.summary, Currency::of(view.summary.ledger));
+        let (loan, currency) = (view.summary, ScriptCurrency::from_ledger(view.summary.ledger));
         let [owed, principal, earned, overdue, provision] =
             [loan.owed, loan.principal, view.fee_earned, loan.overdue, loan.provision]
                 .map(|amount| currency.print(amount.to_amount()));
@@ -91,21 +91,21 @@ impl Runner<'_> {
         parts.extend(
             loan.next_due.map(|(on, due)| format!("{} due on {on}", currency.print(due.to_amount()))),
         );
-        self.output.push(output::line(name, &parts.join("; ")));
+        self.output.push(output::format_labelled_line(name, &parts.join("; ")));
         Ok(())
     }
 
     fn show_security(&mut self, name: &str) -> Result<(), String> {
-        let id = self.names.loan(name);
+        let id = self.names.loan_id(name);
         let view = self.subject.loan_security(id).ok_or_else(|| format!("{name} is not a loan"))?;
-        let currency = Currency::of(view.ledger);
+        let currency = ScriptCurrency::from_ledger(view.ledger);
         let [principal, overdue, secured, recognised, relief] =
             [view.principal, view.overdue, view.secured, view.recognised, view.provision_relief]
                 .map(|amount| currency.print(amount.to_amount()));
         let text = format!(
             "principal {principal}, overdue {overdue}, secured {secured}, recognised {recognised}, relief {relief}"
         );
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
         for guarantee in &view.guarantees {
             let [held, called] =
                 [guarantee.held, guarantee.called].map(|amount| currency.print(amount.to_amount()));

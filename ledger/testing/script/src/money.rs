@@ -5,7 +5,7 @@ use num_bigint::BigUint;
 
 /// The currency or asset of a ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Currency {
+pub(crate) struct ScriptCurrency {
     pub(crate) ledger: LedgerCode,
     decimals: usize,
 }
@@ -21,10 +21,10 @@ const CURRENCIES: [(&str, u32, usize); 7] = [
     ("USD", 840, 2),
 ];
 
-impl Currency {
+impl ScriptCurrency {
     /// Looks up a currency by its alphabetic code. Any other asset is given by its ledger number and has no
     /// decimal places.
-    pub(crate) fn named(name: &str) -> Result<Self, String> {
+    pub(crate) fn from_name(name: &str) -> Result<Self, String> {
         if let Some((_, number, decimals)) = CURRENCIES.iter().find(|(code, _, _)| *code == name) {
             return Ok(Self { ledger: LedgerCode::new(*number), decimals: *decimals });
         }
@@ -32,11 +32,11 @@ impl Currency {
         let number = name
             .parse()
             .map_err(|_| format!("`{name}` is neither a ledger number nor one of {}", known()))?;
-        Ok(Self::of(LedgerCode::new(number)))
+        Ok(Self::from_ledger(LedgerCode::new(number)))
     }
 
     /// Returns the currency of a ledger.
-    pub(crate) fn of(ledger: LedgerCode) -> Self {
+    pub(crate) fn from_ledger(ledger: LedgerCode) -> Self {
         let found = CURRENCIES.iter().find(|(_, number, _)| *number == ledger.get());
         Self { ledger, decimals: found.map_or(0, |(_, _, decimals)| *decimals) }
     }
@@ -48,7 +48,7 @@ impl Currency {
     }
 
     /// Parses an amount such as "100.00". `max` is the largest possible amount.
-    pub(crate) fn amount(self, text: &str) -> Result<Amount, String> {
+    pub(crate) fn parse_amount(self, text: &str) -> Result<Amount, String> {
         if text == "max" {
             return Ok(Amount::MAX);
         }
@@ -95,15 +95,15 @@ mod tests {
         for (currency, text) in
             [("CNY", "0.00"), ("CNY", "0.07"), ("CNY", "100.00"), ("JPY", "5"), ("KWD", "1.005")]
         {
-            let currency = Currency::named(currency).unwrap();
-            assert_eq!(currency.print(currency.amount(text).unwrap()), text);
+            let currency = ScriptCurrency::from_name(currency).unwrap();
+            assert_eq!(currency.print(currency.parse_amount(text).unwrap()), text);
         }
     }
 
     #[test]
     fn amount_must_have_the_currencys_decimals() {
-        assert!(Currency::named("CNY").unwrap().amount("1.5").is_err());
-        assert!(Currency::named("JPY").unwrap().amount("1.50").is_err());
-        assert!(Currency::named("Yuan").is_err());
+        assert!(ScriptCurrency::from_name("CNY").unwrap().parse_amount("1.5").is_err());
+        assert!(ScriptCurrency::from_name("JPY").unwrap().parse_amount("1.50").is_err());
+        assert!(ScriptCurrency::from_name("Yuan").is_err());
     }
 }

@@ -67,19 +67,19 @@ impl ScriptNames {
         }
     }
 
-    pub(crate) fn account(&mut self, name: &str) -> AccountId {
+    pub(crate) fn account_id(&mut self, name: &str) -> AccountId {
         AccountId::new(self.accounts.id(name))
     }
 
-    pub(crate) fn transfer(&mut self, name: &str) -> TransferId {
+    pub(crate) fn transfer_id(&mut self, name: &str) -> TransferId {
         TransferId::new(self.transfers.id(name))
     }
 
-    pub(crate) fn loan(&mut self, name: &str) -> u128 {
+    pub(crate) fn loan_id(&mut self, name: &str) -> u128 {
         self.loans.id(name)
     }
 
-    pub(crate) fn product(&mut self, name: &str) -> u128 {
+    pub(crate) fn product_id(&mut self, name: &str) -> u128 {
         self.products.id(name)
     }
 

@@ -1,6 +1,6 @@
 //! Formats script output so that a banker can read it.
 
-use crate::money::Currency;
+use crate::money::ScriptCurrency;
 use crate::names::ScriptNames;
 use crate::time;
 use fen_book::{
@@ -9,7 +9,7 @@ use fen_book::{
 };
 
 /// Formats a request's name and its result: `rent     refused: exceeds_credits`.
-pub(crate) fn line(label: &str, text: &str) -> String {
+pub(crate) fn format_labelled_line(label: &str, text: &str) -> String {
     format!("{label:<8} {text}")
 }
 
@@ -24,8 +24,12 @@ pub(crate) fn list_line(label: &str, text: &str) -> String {
 }
 
 /// Formats the result of a created transfer. `pending` is the pending transfer that it ended.
-pub(crate) fn created(request: &Transfer, stored: &Transfer, pending: Option<&Transfer>) -> String {
-    let currency = Currency::of(stored.ledger);
+pub(crate) fn format_created_transfer(
+    request: &Transfer,
+    stored: &Transfer,
+    pending: Option<&Transfer>,
+) -> String {
+    let currency = ScriptCurrency::from_ledger(stored.ledger);
     if let Some(pending) = pending {
         let released = pending.amount.saturating_sub(stored.amount);
         if stored.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
@@ -61,7 +65,7 @@ fn format_expiry(timestamp: Timestamp, timeout: TimeoutSeconds) -> String {
 
 /// Formats a rejection: `refused: exceeds_credits (available 60.00)`. `debit` and `credit` are the current
 /// account states.
-pub(crate) fn rejected(
+pub(crate) fn format_rejection(
     status: CreateTransferStatus,
     debit: Option<&Position>,
     credit: Option<&Position>,
@@ -93,7 +97,7 @@ pub(crate) fn opening_status(status: OpeningStatus) -> String {
 /// Formats the available amount of an account with a limit.
 fn format_available(position: &Position) -> Option<String> {
     let account = &position.account;
-    let currency = Currency::of(account.ledger);
+    let currency = ScriptCurrency::from_ledger(account.ledger);
     let remaining = |covered: Amount, posted: Amount, pending: Amount| {
         let covered = Amount::new(covered.get().saturating_add(position.limit.get()));
         let spent = Amount::new(posted.get().saturating_add(pending.get()));
@@ -110,7 +114,7 @@ fn format_available(position: &Position) -> Option<String> {
 
 /// Formats balances as the account holder sees them: "posted 75.00  pending 40.00 out". The bank's own assets
 /// are counted from the debit side.
-pub(crate) fn format_balances(balances: &Balances, currency: Currency, asset: bool) -> String {
+pub(crate) fn format_balances(balances: &Balances, currency: ScriptCurrency, asset: bool) -> String {
     let (plus, minus, incoming, outgoing) = if asset {
         (balances.debits_posted, balances.credits_posted, balances.debits_pending, balances.credits_pending)
     } else {
@@ -128,7 +132,7 @@ pub(crate) fn format_balances(balances: &Balances, currency: Currency, asset: bo
 /// Formats a balance line: "Customers:Anna  posted 75.00  pending 0.00  available 75.00".
 pub(crate) fn balance_line(name: &str, position: &Position) -> String {
     let account = &position.account;
-    let currency = Currency::of(account.ledger);
+    let currency = ScriptCurrency::from_ledger(account.ledger);
     let mut text = format!("{name}  {}", format_balances(&account.balances(), currency, is_asset(account)));
     if let Some(remaining) = format_available(position) {
         text.push_str("  available ");
@@ -148,13 +152,14 @@ pub(crate) fn balance_line(name: &str, position: &Position) -> String {
 pub(crate) fn balance_after(name: &str, after: &Balances, account: &Account) -> String {
     format!(
         "{name} {}",
-        format_balances(after, Currency::of(account.ledger), is_asset(account)).replace("  ", " ")
+        format_balances(after, ScriptCurrency::from_ledger(account.ledger), is_asset(account))
+            .replace("  ", " ")
     )
 }
 
 /// Formats one of an account's open reservations: "  card-1  40.00 until 2026-03-09".
 pub(crate) fn reservation_line(pending: &OpenPending, ledger: LedgerCode, names: &ScriptNames) -> String {
-    let amount = Currency::of(ledger).print(pending.amount);
+    let amount = ScriptCurrency::from_ledger(ledger).print(pending.amount);
     let until = if pending.expires_at.is_zero() {
         String::new()
     } else {
@@ -170,7 +175,7 @@ pub(crate) fn is_asset(account: &Account) -> bool {
 
 /// Formats one line of a statement: "salary  100.00 from Bank:Cash".
 pub(crate) fn statement_line(transfer: &Transfer, account: &Account, names: &ScriptNames) -> String {
-    let amount = Currency::of(transfer.ledger).print(transfer.amount);
+    let amount = ScriptCurrency::from_ledger(transfer.ledger).print(transfer.amount);
     let other = if transfer.debit_account_id == account.id {
         format!("to {}", names.account_name(transfer.credit_account_id))
     } else {

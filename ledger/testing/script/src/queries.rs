@@ -1,8 +1,8 @@
 //! Read-only script lines.
 
 use crate::args::ScriptArgs;
-use crate::money::Currency;
-use crate::run::Runner;
+use crate::money::ScriptCurrency;
+use crate::run::ScriptRunner;
 use crate::{output, time};
 use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timestamp};
 
@@ -10,34 +10,34 @@ use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timest
 const DEFAULT_QUERY_LIMIT: u32 = 8_189;
 const _: () = assert!(DEFAULT_QUERY_LIMIT as usize == EVENTS_MAX);
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     /// Executes `balance`, `position`, `show`, `statement`, `history` or `query`.
     pub(crate) fn query_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         match verb {
-            "balance" => self.balance(args).map(|_| ()),
-            "position" => self.position(args),
-            "show" => self.show(args),
-            "statement" => self.statement(args),
-            "history" => self.history(args),
-            "query" => self.query(args),
+            "balance" => self.show_balance(args).map(|_| ()),
+            "position" => self.show_position(args),
+            "show" => self.show_record(args),
+            "statement" => self.show_statement(args),
+            "history" => self.show_balance_history(args),
+            "query" => self.run_query(args),
             _ => Err(format!("unknown script verb `{verb}`")),
         }
     }
 
-    fn balance(&mut self, args: &mut ScriptArgs<'_>) -> Result<Option<Position>, String> {
-        let name = args.required("the account's name")?;
-        let id = self.names.account(name);
+    fn show_balance(&mut self, args: &mut ScriptArgs<'_>) -> Result<Option<Position>, String> {
+        let name = args.next_required("the account's name")?;
+        let id = self.names.account_id(name);
         let position = self.subject.position(id);
         self.output.push(match &position {
             Some(position) => output::balance_line(name, position),
-            None => output::line(name, "not found"),
+            None => output::format_labelled_line(name, "not found"),
         });
         Ok(position)
     }
 
     /// `position NAME`: a consistent view of the balance and its open reservations.
-    fn position(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        if let Some(position) = self.balance(args)? {
+    fn show_position(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        if let Some(position) = self.show_balance(args)? {
             let ledger = position.account.ledger;
             let lines = position
                 .pendings
@@ -48,13 +48,13 @@ impl Runner<'_> {
         Ok(())
     }
 
-    fn show(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let kind = args.required("`account` or `transfer`")?;
-        let name = args.rest();
+    fn show_record(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let kind = args.next_required("`account` or `transfer`")?;
+        let name = args.take_rest_joined();
         let fields = match kind {
-            "account" => self.account(&name).map(|account| output::account_fields(&account)),
+            "account" => self.lookup_account(&name).map(|account| output::account_fields(&account)),
             "transfer" => {
-                let id = self.names.transfer(&name);
+                let id = self.names.transfer_id(&name);
                 let found = self.subject.lookup_transfers(&[id]).remove(0);
                 found.map(|transfer| output::transfer_fields(&transfer, &self.names))
             }
@@ -65,10 +65,10 @@ impl Runner<'_> {
     }
 
     /// `statement NAME [from=] [to=] [limit=] [code=] [debits] [credits] [reversed]`
-    fn statement(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the account's name")?;
+    fn show_statement(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.next_required("the account's name")?;
         let filter = self.account_filter(name, args)?;
-        let account = self.account(name).unwrap_or_default();
+        let account = self.lookup_account(name).unwrap_or_default();
         let found = self.subject.account_transfers(&filter);
         self.output.push(format!("statement of {name}"));
         let lines = found.iter().map(|transfer| output::statement_line(transfer, &account, &self.names));
@@ -78,10 +78,10 @@ impl Runner<'_> {
     }
 
     /// `history NAME`, with the options of `statement`: the balances after each entry.
-    fn history(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the account's name")?;
+    fn show_balance_history(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let name = args.next_required("the account's name")?;
         let filter = self.account_filter(name, args)?;
-        let account = self.account(name).unwrap_or_default();
+        let account = self.lookup_account(name).unwrap_or_default();
         let lines = self.subject.account_balances(&filter);
         let transfers = self.subject.account_transfers(&filter);
         self.output.push(format!("history of {name}"));
@@ -90,7 +90,7 @@ impl Runner<'_> {
             let transfer = transfer.ok_or("a history line's timestamp matches no entry")?;
             let balances = output::format_balances(
                 &line.balances,
-                Currency::of(account.ledger),
+                ScriptCurrency::from_ledger(account.ledger),
                 output::is_asset(&account),
             );
             let label = self.names.transfer_name(transfer.id);
@@ -101,20 +101,20 @@ impl Runner<'_> {
     }
 
     /// `query accounts|transfers [currency=] [code=] [user_data_*=] [from=] [to=] [limit=] [reversed]`
-    fn query(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let kind = args.required("`accounts` or `transfers`")?;
+    fn run_query(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+        let kind = args.next_required("`accounts` or `transfers`")?;
         let reversed = args.consume_next_if("reversed");
         let (timestamp_min, timestamp_max) = self.parse_time_range(args)?;
-        let ledger = args.option("currency").map(Currency::named).transpose()?;
+        let ledger = args.take_option("currency").map(ScriptCurrency::from_name).transpose()?;
         let filter = QueryFilter {
-            user_data_128: args.number("user_data_128")?.unwrap_or(0),
-            user_data_64: args.number("user_data_64")?.unwrap_or(0),
-            user_data_32: args.number("user_data_32")?.unwrap_or(0),
+            user_data_128: args.take_number_option("user_data_128")?.unwrap_or(0),
+            user_data_64: args.take_number_option("user_data_64")?.unwrap_or(0),
+            user_data_32: args.take_number_option("user_data_32")?.unwrap_or(0),
             ledger: ledger.map_or(0, |currency| currency.ledger.get()),
-            code: args.number("code")?.unwrap_or(0),
+            code: args.take_number_option("code")?.unwrap_or(0),
             timestamp_min,
             timestamp_max,
-            limit: args.number("limit")?.unwrap_or(DEFAULT_QUERY_LIMIT),
+            limit: args.take_number_option("limit")?.unwrap_or(DEFAULT_QUERY_LIMIT),
             reversed,
         };
         let names: Vec<String> = match kind {
@@ -133,8 +133,8 @@ impl Runner<'_> {
         Ok(())
     }
 
-    fn account(&mut self, name: &str) -> Option<Account> {
-        let id = self.names.account(name);
+    fn lookup_account(&mut self, name: &str) -> Option<Account> {
+        let id = self.names.account_id(name);
         self.subject.lookup_accounts(&[id]).remove(0)
     }
 
@@ -144,14 +144,14 @@ impl Runner<'_> {
         let reversed = args.consume_next_if("reversed");
         let (timestamp_min, timestamp_max) = self.parse_time_range(args)?;
         Ok(AccountFilter {
-            account_id: self.names.account(name),
-            user_data_128: args.number("user_data_128")?.unwrap_or(0),
-            user_data_64: args.number("user_data_64")?.unwrap_or(0),
-            user_data_32: args.number("user_data_32")?.unwrap_or(0),
-            code: args.number("code")?.unwrap_or(0),
+            account_id: self.names.account_id(name),
+            user_data_128: args.take_number_option("user_data_128")?.unwrap_or(0),
+            user_data_64: args.take_number_option("user_data_64")?.unwrap_or(0),
+            user_data_32: args.take_number_option("user_data_32")?.unwrap_or(0),
+            code: args.take_number_option("code")?.unwrap_or(0),
             timestamp_min,
             timestamp_max,
-            limit: args.number("limit")?.unwrap_or(DEFAULT_QUERY_LIMIT),
+            limit: args.take_number_option("limit")?.unwrap_or(DEFAULT_QUERY_LIMIT),
             debits: !credits_only,
             credits: !debits_only,
             reversed,
@@ -161,11 +161,11 @@ impl Runner<'_> {
     /// Parses `from=` and `to=`. Each is a day (in its entirety) or a record's name (its timestamp), and both
     /// are inclusive.
     fn parse_time_range(&mut self, args: &mut ScriptArgs<'_>) -> Result<(Timestamp, Timestamp), String> {
-        let from = match args.option("from") {
+        let from = match args.take_option("from") {
             Some(text) => self.parse_time_bound(text, |day_start| day_start)?,
             None => Timestamp::ZERO,
         };
-        let to = match args.option("to") {
+        let to = match args.take_option("to") {
             Some(text) => self.parse_time_bound(text, time::end_of_day)?,
             None => Timestamp::ZERO,
         };
@@ -180,7 +180,7 @@ impl Runner<'_> {
         if text == "max" {
             return Ok(Timestamp::MAX);
         }
-        match self.timestamp_of(text) {
+        match self.lookup_timestamp(text) {
             Some(timestamp) => Ok(timestamp),
             None => time::parse_timestamp(text).map(from_day_start),
         }

@@ -28,9 +28,9 @@ pub(crate) fn set_opening(
         "limit" => opening.limit = Amount::new(number_or_max(value)?),
         "opening_debit" => opening.opening_debit = Amount::new(number_or_max(value)?),
         "opening_credit" => opening.opening_credit = Amount::new(number_or_max(value)?),
-        "contra_account_id" => opening.contra_account_id = names.account(value),
-        "transfer_id" => opening.transfer_id = names.transfer(value),
-        "opening_reserved" => opening.reserved[0] = number(value)?,
+        "contra_account_id" => opening.contra_account_id = names.account_id(value),
+        "transfer_id" => opening.transfer_id = names.transfer_id(value),
+        "opening_reserved" => opening.reserved[0] = parse_number(value)?,
         _ => set_account(&mut opening.account, field, value, names, context)?,
     }
     Ok(())
@@ -45,23 +45,23 @@ fn set_account(
     context: &TimeContext<'_>,
 ) -> Result<(), String> {
     match field {
-        "id" => account.id = names.account(value),
+        "id" => account.id = names.account_id(value),
         "debits_pending" => account.debits_pending = Amount::new(number_or_max(value)?),
         "debits_posted" => account.debits_posted = Amount::new(number_or_max(value)?),
         "credits_pending" => account.credits_pending = Amount::new(number_or_max(value)?),
         "credits_posted" => account.credits_posted = Amount::new(number_or_max(value)?),
-        "user_data_128" => account.user_data_128 = number(value)?,
-        "user_data_64" => account.user_data_64 = number(value)?,
-        "user_data_32" => account.user_data_32 = number(value)?,
-        "reserved" => account.reserved = number(value)?,
-        "ledger" => account.ledger = LedgerCode::new(number(value)?),
-        "code" => account.code = Code::new(number(value)?),
+        "user_data_128" => account.user_data_128 = parse_number(value)?,
+        "user_data_64" => account.user_data_64 = parse_number(value)?,
+        "user_data_32" => account.user_data_32 = parse_number(value)?,
+        "reserved" => account.reserved = parse_number(value)?,
+        "ledger" => account.ledger = LedgerCode::new(parse_number(value)?),
+        "code" => account.code = Code::new(parse_number(value)?),
         "flags" => {
             let named = |name: &str| AccountFlags::NAMES.iter().find(|(flag, _)| *flag == name);
-            let bits = flags(value, |name| named(name).map(|(_, flag)| flag.bits()))?;
+            let bits = parse_flags(value, |name| named(name).map(|(_, flag)| flag.bits()))?;
             account.flags = AccountFlags::from_bits(bits);
         }
-        "timestamp" => account.timestamp = timestamp(value, context)?,
+        "timestamp" => account.timestamp = parse_timestamp_expression(value, context)?,
         _ => return Err(format!("an account has no field `{field}`")),
     }
     Ok(())
@@ -76,38 +76,38 @@ pub(crate) fn set_transfer(
     context: &TimeContext<'_>,
 ) -> Result<(), String> {
     match field {
-        "id" => transfer.id = names.transfer(value),
-        "debit_account_id" => transfer.debit_account_id = names.account(value),
-        "credit_account_id" => transfer.credit_account_id = names.account(value),
+        "id" => transfer.id = names.transfer_id(value),
+        "debit_account_id" => transfer.debit_account_id = names.account_id(value),
+        "credit_account_id" => transfer.credit_account_id = names.account_id(value),
         "amount" => transfer.amount = Amount::new(number_or_max(value)?),
-        "pending_id" => transfer.pending_id = names.transfer(value),
-        "user_data_128" => transfer.user_data_128 = number(value)?,
-        "user_data_64" => transfer.user_data_64 = number(value)?,
-        "user_data_32" => transfer.user_data_32 = number(value)?,
-        "timeout" => transfer.timeout = TimeoutSeconds::new(number(value)?),
-        "ledger" => transfer.ledger = LedgerCode::new(number(value)?),
-        "code" => transfer.code = Code::new(number(value)?),
+        "pending_id" => transfer.pending_id = names.transfer_id(value),
+        "user_data_128" => transfer.user_data_128 = parse_number(value)?,
+        "user_data_64" => transfer.user_data_64 = parse_number(value)?,
+        "user_data_32" => transfer.user_data_32 = parse_number(value)?,
+        "timeout" => transfer.timeout = TimeoutSeconds::new(parse_number(value)?),
+        "ledger" => transfer.ledger = LedgerCode::new(parse_number(value)?),
+        "code" => transfer.code = Code::new(parse_number(value)?),
         "flags" => {
             let named = |name: &str| TransferFlags::NAMES.iter().find(|(flag, _)| *flag == name);
-            let bits = flags(value, |name| named(name).map(|(_, flag)| flag.bits()))?;
+            let bits = parse_flags(value, |name| named(name).map(|(_, flag)| flag.bits()))?;
             transfer.flags = TransferFlags::from_bits(bits);
         }
-        "timestamp" => transfer.timestamp = timestamp(value, context)?,
+        "timestamp" => transfer.timestamp = parse_timestamp_expression(value, context)?,
         _ => return Err(format!("a transfer has no field `{field}`")),
     }
     Ok(())
 }
 
-fn number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
+fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
     text.parse().map_err(|_| format!("`{text}` is not a number in range"))
 }
 
 fn number_or_max(text: &str) -> Result<u128, String> {
-    if text == "max" { Ok(u128::MAX) } else { number(text) }
+    if text == "max" { Ok(u128::MAX) } else { parse_number(text) }
 }
 
 /// Parses flags such as "pending|linked" or "none". Unnamed bits are written as in "pending|bit15".
-fn flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, String> {
+fn parse_flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, String> {
     let mut bits = 0;
     for name in text.split('|').filter(|name| *name != "none") {
         let unnamed = || name.strip_prefix("bit")?.parse().ok().and_then(|bit| 1_u16.checked_shl(bit));
@@ -118,7 +118,7 @@ fn flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, Strin
 
 /// Parses a timestamp: "0", "now", "now-5", "now+1", a record's name with an optional offset, a day, or a
 /// plain number.
-fn timestamp(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String> {
+fn parse_timestamp_expression(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String> {
     if let Ok(number) = text.parse() {
         return Ok(Timestamp::new(number));
     }
@@ -132,7 +132,7 @@ fn timestamp(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String>
     }
     let split = text.rfind(['+', '-']).ok_or_else(unknown)?;
     let (name, shift) = text.split_at(split);
-    let shift: i64 = number(shift)?;
+    let shift: i64 = parse_number(shift)?;
     let base = resolve(name).ok_or_else(unknown)?;
     Ok(Timestamp::new(base.get().checked_add_signed(shift).ok_or_else(unknown)?))
 }

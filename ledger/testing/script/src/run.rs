@@ -2,9 +2,9 @@
 
 use crate::Subject;
 use crate::args::ScriptArgs;
-use crate::batch::{Batch, ChainTermination};
+use crate::batch::{ChainTermination, ScriptBatch};
 use crate::file::ScriptSection;
-use crate::instructions::Instructions;
+use crate::instructions::ScriptStandingOrders;
 use crate::names::ScriptNames;
 use crate::{audit, time};
 use fen_book::loan::product_status::ProductStatus;
@@ -42,11 +42,11 @@ pub(crate) enum LineKind {
 }
 
 /// The state of a running script.
-pub(crate) struct Runner<'s> {
+pub(crate) struct ScriptRunner<'s> {
     pub(crate) subject: Box<dyn Subject + 's>,
     pub(crate) names: ScriptNames,
     pub(crate) output: Vec<String>,
-    pub(crate) batch: Option<Batch>,
+    pub(crate) batch: Option<ScriptBatch>,
     /// The requested ledger of every transfer, which determines the currency of a later post's amount.
     pub(crate) ledgers: BTreeMap<TransferId, LedgerCode>,
     pub(crate) last_account: AccountOpening,
@@ -56,7 +56,7 @@ pub(crate) struct Runner<'s> {
     pub(crate) product_ledgers: BTreeMap<u128, LedgerCode>,
     pub(crate) loan_ledgers: BTreeMap<u128, LedgerCode>,
     /// The standing orders.
-    pub(crate) standing_orders: Instructions,
+    pub(crate) standing_orders: ScriptStandingOrders,
     /// Whether any line concerned loans, in which case the audit includes them.
     pub(crate) uses_loans: bool,
     pub(crate) run: ScriptRun,
@@ -71,7 +71,7 @@ pub(crate) fn initial_time(sections: &[ScriptSection]) -> Timestamp {
 
 /// Runs all sections. An error includes the line number.
 pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) -> Result<ScriptRun, String> {
-    let mut runner = Runner {
+    let mut runner = ScriptRunner {
         subject,
         names: ScriptNames::new(),
         output: Vec::new(),
@@ -82,7 +82,7 @@ pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) ->
         last_kind: None,
         product_ledgers: BTreeMap::new(),
         loan_ledgers: BTreeMap::new(),
-        standing_orders: Instructions::default(),
+        standing_orders: ScriptStandingOrders::default(),
         uses_loans: false,
         run: ScriptRun::default(),
     };
@@ -93,7 +93,7 @@ pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) ->
                 continue;
             }
             runner.subject.between_lines();
-            runner.line(line).map_err(|reason| {
+            runner.execute_line(line).map_err(|reason| {
                 let last_output = runner.output.last().map_or("nothing", String::as_str);
                 format!("line {}: {reason} (the last output was `{last_output}`)", section.first_line + index)
             })?;
@@ -113,12 +113,12 @@ pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) ->
     Ok(runner.run)
 }
 
-impl Runner<'_> {
-    pub(crate) fn line(&mut self, line: &str) -> Result<(), String> {
-        let mut args = ScriptArgs::of(line);
-        match args.required("the verb")? {
-            "day" => self.advance_to_day(args.required("the day")?)?,
-            "wait" => self.subject.tick(time::parse_duration_ns(args.required("the duration")?)?),
+impl ScriptRunner<'_> {
+    pub(crate) fn execute_line(&mut self, line: &str) -> Result<(), String> {
+        let mut args = ScriptArgs::from_line(line);
+        match args.next_required("the verb")? {
+            "day" => self.advance_to_day(args.next_required("the day")?)?,
+            "wait" => self.subject.tick(time::parse_duration_ns(args.next_required("the duration")?)?),
             "open" => self.open(&mut args)?,
             "limit" => self.limit_line(&mut args)?,
             "pay" => self.pay_or_pend_line(&mut args, TransferFlags::NONE)?,
@@ -131,10 +131,12 @@ impl Runner<'_> {
             }
             "post" => self.post_or_void_line(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
             "void" => self.post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
-            "batch" => self.begin(None)?,
-            "chain" if args.consume_next_if("open") => self.begin(Some(ChainTermination::Dangling))?,
-            "chain" => self.begin(Some(ChainTermination::End))?,
-            "end" => self.end()?,
+            "batch" => self.begin_batch_or_chain(None)?,
+            "chain" if args.consume_next_if("open") => {
+                self.begin_batch_or_chain(Some(ChainTermination::Dangling))?
+            }
+            "chain" => self.begin_batch_or_chain(Some(ChainTermination::End))?,
+            "end" => self.end_batch_or_chain()?,
             "account" => {
                 self.last_account = AccountOpening::default();
                 self.raw_event_line(&mut args, LineKind::Account, "account")?;
@@ -168,13 +170,13 @@ impl Runner<'_> {
     }
 
     /// Returns the timestamp of the account or transfer with this name.
-    pub(crate) fn timestamp_of(&mut self, name: &str) -> Option<Timestamp> {
+    pub(crate) fn lookup_timestamp(&mut self, name: &str) -> Option<Timestamp> {
         if self.names.has_account(name) {
-            let id = self.names.account(name);
+            let id = self.names.account_id(name);
             return self.subject.lookup_accounts(&[id]).remove(0).map(|account| account.timestamp);
         }
         if self.names.has_transfer(name) {
-            let id = self.names.transfer(name);
+            let id = self.names.transfer_id(name);
             return self.subject.lookup_transfers(&[id]).remove(0).map(|transfer| transfer.timestamp);
         }
         None

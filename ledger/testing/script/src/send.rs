@@ -1,17 +1,17 @@
 //! Groups events into batches and chains, sends them, and reports the results.
 
-use crate::batch::{Batch, ChainTermination, OutputFormat};
+use crate::batch::{ChainTermination, OutputFormat, ScriptBatch};
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::{
     AccountFlags, AccountOpening, ChainEnd, ChainOutcome, Command, CreateAccountStatus, CreateTransferStatus,
     LimitChange, OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Transfer, TransferFlags, TransferId,
 };
 
-impl Runner<'_> {
-    pub(crate) fn begin(&mut self, chain: Option<ChainTermination>) -> Result<(), String> {
+impl ScriptRunner<'_> {
+    pub(crate) fn begin_batch_or_chain(&mut self, chain: Option<ChainTermination>) -> Result<(), String> {
         match &mut self.batch {
-            None => self.batch = Some(Batch { chain, ..Batch::default() }),
+            None => self.batch = Some(ScriptBatch { chain, ..ScriptBatch::default() }),
             Some(batch) if batch.chain.is_none() && chain.is_some() => {
                 batch.chain = chain;
                 batch.nested = true;
@@ -24,7 +24,7 @@ impl Runner<'_> {
         Ok(())
     }
 
-    pub(crate) fn end(&mut self) -> Result<(), String> {
+    pub(crate) fn end_batch_or_chain(&mut self) -> Result<(), String> {
         let mut batch = self.batch.take().ok_or("there is no batch or chain to end")?;
         if batch.chain == Some(ChainTermination::End) {
             if let Some((opening, _)) = batch.accounts.last_mut() {
@@ -115,13 +115,16 @@ impl Runner<'_> {
     /// Formats the result of an opening. An account opened without a balance produces no output.
     fn format_opening(&self, name: &str, opening: &AccountOpening, status: OpeningStatus) -> Option<String> {
         if status.account == CreateAccountStatus::Exists {
-            return Some(output::line(name, "exists"));
+            return Some(output::format_labelled_line(name, "exists"));
         }
         if status.account != CreateAccountStatus::Created {
-            return Some(output::line(name, &format!("refused: {}", output::opening_status(status))));
+            return Some(output::format_labelled_line(
+                name,
+                &format!("refused: {}", output::opening_status(status)),
+            ));
         }
         let transfer = self.names.transfer_name(opening.transfer_id);
-        opening.has_balance().then(|| output::line(&transfer, "posted"))
+        opening.has_balance().then(|| output::format_labelled_line(&transfer, "posted"))
     }
 
     fn send_transfers(&mut self, events: &[(Transfer, OutputFormat)]) {
@@ -157,9 +160,9 @@ impl Runner<'_> {
                         self.format_rejected(request, status)
                     } else {
                         // An account's balance in the middle of a batch cannot be queried afterwards.
-                        output::rejected(status, None, None)
+                        output::format_rejection(status, None, None)
                     };
-                    output::line(label, &text)
+                    output::format_labelled_line(label, &text)
                 }
             };
             self.output.push(line);
@@ -174,7 +177,7 @@ impl Runner<'_> {
         self.run.limit_statuses.insert(status);
         let text =
             if status == SetLimitStatus::Set { "limit set".to_owned() } else { format!("refused: {status}") };
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
     }
 
     pub(crate) fn send_chain_end(&mut self, name: &str, end: ChainEnd) {
@@ -188,16 +191,16 @@ impl Runner<'_> {
             let reservations = if members == 1 { "reservation" } else { "reservations" };
             format!("{action} {members} {reservations}")
         } else {
-            output::rejected(outcome.status, None, None)
+            output::format_rejection(outcome.status, None, None)
         };
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
     }
 
     fn format_created(&mut self, request: &Transfer, receipt: &Receipt) -> String {
         let existing_transfer = self.existing_transfer(request.id);
         let pending = (!existing_transfer.pending_id.is_zero())
             .then(|| self.existing_transfer(existing_transfer.pending_id));
-        let mut text = output::created(request, &existing_transfer, pending.as_ref());
+        let mut text = output::format_created_transfer(request, &existing_transfer, pending.as_ref());
         let sides = [
             (existing_transfer.debit_account_id, receipt.debit),
             (existing_transfer.credit_account_id, receipt.credit),
@@ -214,7 +217,7 @@ impl Runner<'_> {
     fn format_rejected(&mut self, request: &Transfer, status: CreateTransferStatus) -> String {
         let debit = self.subject.position(request.debit_account_id);
         let credit = self.subject.position(request.credit_account_id);
-        output::rejected(status, debit.as_ref(), credit.as_ref())
+        output::format_rejection(status, debit.as_ref(), credit.as_ref())
     }
 
     /// Returns a transfer that must exist.

@@ -4,43 +4,43 @@
 //! after the order and the day.
 
 use crate::args::ScriptArgs;
-use crate::instructions::Instructions;
+use crate::instructions::ScriptStandingOrders;
 use crate::output;
-use crate::run::Runner;
+use crate::run::ScriptRunner;
 use fen_book::batches::{BatchOrder, Instruction};
 use fen_book::{BusinessDate, Command, Reply};
 use fen_terms::{Day, Period, PeriodUnit};
 
-fn date(text: &str) -> Result<BusinessDate, String> {
+fn parse_business_date(text: &str) -> Result<BusinessDate, String> {
     Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| format!("{text} is not a date"))
 }
 
-impl Runner<'_> {
+impl ScriptRunner<'_> {
     pub(crate) fn standing_order(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("the order's name")?;
-        let payer = args.required("the payer")?;
+        let name = args.next_required("the order's name")?;
+        let payer = args.next_required("the payer")?;
         if !args.consume_next_if("->") {
             return Err("-> is missing".to_owned());
         }
-        let (payee, amount) = (args.required("the payee")?, args.required("the amount")?);
-        let unit = match args.option("every").unwrap_or("month") {
+        let (payee, amount) = (args.next_required("the payee")?, args.next_required("the amount")?);
+        let unit = match args.take_option("every").unwrap_or("month") {
             "day" => PeriodUnit::Day,
             "week" => PeriodUnit::Week,
             "month" => PeriodUnit::Month,
             other => return Err(format!("every={other}: expected day, week or month")),
         };
-        let debit = self.names.account(payer);
+        let debit = self.names.account_id(payer);
         let currency = self.account_currency(debit);
         let instruction = Instruction {
             name: name.to_owned(),
             debit_account_id: debit,
-            credit_account_id: self.names.account(payee),
+            credit_account_id: self.names.account_id(payee),
             loan_id: 0,
-            amount: Some(currency.amount(amount)?),
+            amount: Some(currency.parse_amount(amount)?),
             ledger: currency.ledger,
-            first_on: date(args.option("from").ok_or("from= is missing")?)?,
+            first_on: parse_business_date(args.take_option("from").ok_or("from= is missing")?)?,
             every: Period { unit, every: 1 },
-            last_on: args.option("until").map(date).transpose()?,
+            last_on: args.take_option("until").map(parse_business_date).transpose()?,
             given_by: payer.to_owned(),
             cancelled_by: String::new(),
         };
@@ -48,7 +48,7 @@ impl Runner<'_> {
         if text == "created" {
             self.standing_orders.orders.push((instruction, format!("{payer} -> {payee} {amount}")));
         }
-        self.output.push(output::line(name, &text));
+        self.output.push(output::format_labelled_line(name, &text));
         Ok(())
     }
 
@@ -61,7 +61,7 @@ impl Runner<'_> {
 
     /// Returns the next day on which a payment is due.
     pub(crate) fn next_standing_order_date(&self) -> Option<BusinessDate> {
-        let Instructions { orders: given, last_paid_on: begun } = &self.standing_orders;
+        let ScriptStandingOrders { orders: given, last_paid_on: begun } = &self.standing_orders;
         given.iter().filter_map(|(instruction, _)| instruction.next_after(*begun)).min()
     }
 
@@ -75,7 +75,7 @@ impl Runner<'_> {
             let lines =
                 due.map(|(instruction, payment)| format!("pay {payment} id={}-{on}", instruction.name));
             for line in lines.collect::<Vec<_>>() {
-                self.line(&line)?;
+                self.execute_line(&line)?;
             }
         }
         Ok(())

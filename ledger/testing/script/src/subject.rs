@@ -123,7 +123,7 @@ impl Subject for ModelLedger {
         ModelLedger::apply(self, command)
     }
     fn tick(&mut self, nanoseconds: u64) {
-        ModelLedger::tick(self, nanoseconds);
+        ModelLedger::advance_and_pulse(self, nanoseconds);
     }
     fn clock(&self) -> Timestamp {
         ModelLedger::clock(self)
@@ -135,7 +135,7 @@ impl Subject for ModelLedger {
         self.model().lookup_transfers(ids)
     }
     fn position(&mut self, id: AccountId) -> Option<Position> {
-        self.model().position(id)
+        self.model().account_position(id)
     }
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
         self.model().account_transfers(filter)

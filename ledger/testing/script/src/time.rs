@@ -5,8 +5,8 @@ use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 
-const SECOND: u64 = 1_000_000_000;
-const DAY: u64 = 86_400 * SECOND;
+const SECOND_NS: u64 = 1_000_000_000;
+const DAY_NS: u64 = 86_400 * SECOND_NS;
 
 /// Parses the start of a day in UTC ("2026-03-02") or a time ("2026-03-02T10:30:00"). A suffix such as "+5"
 /// adds nanoseconds.
@@ -25,7 +25,7 @@ pub(crate) fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
 
 /// Returns the last timestamp of the day that begins at `start`.
 pub(crate) fn end_of_day(start: Timestamp) -> Timestamp {
-    Timestamp::new(start.get() + DAY - 1)
+    Timestamp::new(start.get() + DAY_NS - 1)
 }
 
 /// Parses a duration such as "7d", "3h", "10m", "90s" or "5ns".
@@ -33,10 +33,10 @@ pub(crate) fn parse_duration_ns(text: &str) -> Result<u64, String> {
     let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (count, unit) = text.split_at(split);
     let unit = match unit {
-        "d" => DAY,
-        "h" => 3_600 * SECOND,
-        "m" => 60 * SECOND,
-        "s" => SECOND,
+        "d" => DAY_NS,
+        "h" => 3_600 * SECOND_NS,
+        "m" => 60 * SECOND_NS,
+        "s" => SECOND_NS,
         "ns" => 1,
         _ => return Err(format!("`{text}` is not a duration such as 7d, 3h, 10m, 90s or 5ns")),
     };
@@ -47,7 +47,7 @@ pub(crate) fn parse_duration_ns(text: &str) -> Result<u64, String> {
 /// Parses a duration in whole seconds, as used for timeouts.
 pub(crate) fn parse_duration_seconds(text: &str) -> Result<u32, String> {
     let nanoseconds = parse_duration_ns(text)?;
-    u32::try_from(nanoseconds / SECOND).map_err(|_| format!("`{text}` exceeds the maximum timeout"))
+    u32::try_from(nanoseconds / SECOND_NS).map_err(|_| format!("`{text}` exceeds the maximum timeout"))
 }
 
 /// Formats a timestamp as its date, plus the time of day if it is at least a second past midnight.
@@ -55,7 +55,7 @@ pub(crate) fn format_timestamp(timestamp: Timestamp) -> String {
     let since = SignedDuration::from_nanos_i128(i128::from(timestamp.get()));
     let Ok(time) = jiff::Timestamp::from_duration(since) else { return format!("stamp {timestamp}") };
     let time = time.to_zoned(TimeZone::UTC);
-    if timestamp.get() % DAY < SECOND {
+    if timestamp.get() % DAY_NS < SECOND_NS {
         time.strftime("%F").to_string()
     } else {
         time.strftime("%F %T").to_string()
@@ -71,7 +71,7 @@ mod tests {
         assert_eq!(format_timestamp(parse_timestamp("2026-03-02").unwrap()), "2026-03-02");
         assert_eq!(format_timestamp(parse_timestamp("2026-03-02+5").unwrap()), "2026-03-02");
         assert_eq!(format_timestamp(parse_timestamp("2026-03-02T10:30:00").unwrap()), "2026-03-02 10:30:00");
-        assert_eq!(parse_timestamp("1970-01-02").unwrap(), Timestamp::new(DAY));
+        assert_eq!(parse_timestamp("1970-01-02").unwrap(), Timestamp::new(DAY_NS));
         assert!(parse_timestamp("yesterday").is_err());
     }
 

@@ -15,7 +15,7 @@ use fen_json::report::{Report, ReportResults};
 use fen_ledger::past::Past;
 use fen_ledger::{Body, Clock, Ledger, LoanView, Options};
 use fen_script::Subject;
-use fen_script::golden::{self, Blessing};
+use fen_script::golden::{self, MismatchAction};
 use fen_store::disk::{Disk, MemoryDisk};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -75,10 +75,10 @@ impl Subject for FaultyDiskSubject {
     fn between_lines(&mut self) {
         match self.below(12) {
             0 => {}
-            1 => self.disk.kill(),
+            1 => self.disk.simulate_process_kill(),
             2 => {
                 let seed = self.below(1 << 40);
-                self.disk.crash(seed);
+                self.disk.simulate_power_loss(seed);
             }
             _ => return,
         }
@@ -236,10 +236,10 @@ fn execute(ledger: &Ledger, command: &Command<'_>) -> Reply {
 
 /// Returns all scripts: accounts and transfers, loans, agreements and deposits.
 fn all_scripts() -> Vec<PathBuf> {
-    let mut paths = golden::all().unwrap();
-    paths.extend(golden::loans().unwrap());
-    paths.extend(golden::agreements().unwrap());
-    paths.extend(golden::deposits().unwrap());
+    let mut paths = golden::transfer_script_paths().unwrap();
+    paths.extend(golden::loan_script_paths().unwrap());
+    paths.extend(golden::agreement_script_paths().unwrap());
+    paths.extend(golden::deposit_script_paths().unwrap());
     paths
 }
 
@@ -247,7 +247,7 @@ fn all_scripts() -> Vec<PathBuf> {
 fn in_memory_ledger_matches_golden_output() {
     for path in all_scripts() {
         let open = |start| Box::new(InMemorySubject(Ledger::in_memory(start))) as Box<dyn Subject>;
-        golden::script(&path, Blessing::Check, open).unwrap_or_else(|error| panic!("{error}"));
+        golden::run_script(&path, MismatchAction::Check, open).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
@@ -260,7 +260,7 @@ fn on_disk_ledger_matches_golden_output_under_crashes() {
     for seed in seeds {
         for path in all_scripts() {
             let open = |start| Box::new(FaultyDiskSubject::new(start, seed)) as Box<dyn Subject>;
-            golden::script(&path, Blessing::Check, open)
+            golden::run_script(&path, MismatchAction::Check, open)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }
     }

@@ -6,33 +6,39 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 use fen_model::ModelLedger;
 use fen_script::BookSubject;
-use fen_script::golden::{self, Blessing};
+use fen_script::golden::{self, MismatchAction};
 use std::collections::BTreeSet;
 
 #[test]
 fn model_matches_golden_output() {
-    for path in golden::all().unwrap() {
-        let run =
-            golden::script(&path, Blessing::from_environment(), |start| Box::new(ModelLedger::new(start)));
+    for path in golden::transfer_script_paths().unwrap() {
+        let run = golden::run_script(&path, MismatchAction::from_environment(), |start| {
+            Box::new(ModelLedger::new(start))
+        });
         run.unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
 #[test]
 fn book_matches_golden_output() {
-    for path in golden::all().unwrap() {
-        let run = golden::script(&path, Blessing::Check, |start| Box::new(BookSubject::new(start)));
+    for path in golden::transfer_script_paths().unwrap() {
+        let run = golden::run_script(&path, MismatchAction::Check, |start| Box::new(BookSubject::new(start)));
         run.unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
 #[test]
 fn book_matches_golden_output_for_loans_agreements_and_deposits() {
-    for path in
-        [golden::loans().unwrap(), golden::agreements().unwrap(), golden::deposits().unwrap()].concat()
+    for path in [
+        golden::loan_script_paths().unwrap(),
+        golden::agreement_script_paths().unwrap(),
+        golden::deposit_script_paths().unwrap(),
+    ]
+    .concat()
     {
-        let run =
-            golden::script(&path, Blessing::from_environment(), |start| Box::new(BookSubject::new(start)));
+        let run = golden::run_script(&path, MismatchAction::from_environment(), |start| {
+            Box::new(BookSubject::new(start))
+        });
         run.unwrap_or_else(|error| panic!("{error}"));
     }
 }
@@ -53,8 +59,8 @@ const UNREACHABLE_STATUSES: [&str; 7] = [
 #[test]
 fn every_loan_status_is_reached_by_some_script() {
     let mut reached = BTreeSet::new();
-    for path in golden::loans().unwrap() {
-        let run = golden::script(&path, Blessing::Check, |start| Box::new(BookSubject::new(start)));
+    for path in golden::loan_script_paths().unwrap() {
+        let run = golden::run_script(&path, MismatchAction::Check, |start| Box::new(BookSubject::new(start)));
         reached.extend(run.unwrap_or_else(|error| panic!("{error}")).loan_statuses);
     }
     let all = LoanStatus::ALL.iter().map(|status| status.name());
@@ -68,8 +74,8 @@ fn every_status_is_reached_by_some_script() {
     let mut accounts = BTreeSet::new();
     let mut transfers = BTreeSet::new();
     let mut limits = BTreeSet::new();
-    for path in golden::all().unwrap() {
-        let run = golden::script(&path, Blessing::Check, |start| Box::new(ModelLedger::new(start)));
+    for path in golden::transfer_script_paths().unwrap() {
+        let run = golden::run_script(&path, MismatchAction::Check, |start| Box::new(ModelLedger::new(start)));
         let run = run.unwrap_or_else(|error| panic!("{error}"));
         accounts.extend(run.account_statuses);
         transfers.extend(run.transfer_statuses);

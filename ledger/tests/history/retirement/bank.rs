@@ -64,18 +64,18 @@ impl Replica {
         while let Some(more) = self.shard.with_storage(|shard| shard.take_frozen(3))? {
             pages.extend(more);
         }
-        let previous = self.store.hold();
-        let mut draft = self.store.draft()?;
+        let previous = self.store.hold_current();
+        let mut draft = self.store.begin_draft()?;
         for (id, _) in previous.pages() {
             if Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table) {
                 draft.remove(id);
             }
         }
         for page in pages {
-            draft.put(PageId { table: page.table.number(), page: page.page }, &page.bytes)?;
+            draft.put_page(PageId { table: page.table.number(), page: page.page }, &page.bytes)?;
         }
         draft.finish(header.as_bytes())?;
-        self.shard.attach_checkpoint(self.store.hold());
+        self.shard.attach_checkpoint(self.store.hold_current());
         Ok(())
     }
 

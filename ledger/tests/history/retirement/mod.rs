@@ -14,7 +14,7 @@ use fen_book::{Behaviour, Command, Side};
 use fen_ledger::LedgerError;
 use fen_ledger::shard::Shard;
 use fen_store::checkpoint::PageId;
-use fen_store::disk::{Effect, InjectedFault};
+use fen_store::disk::{InjectedFault, InjectedFaultEffect};
 use fen_terms::Day;
 use std::path::Path;
 
@@ -69,7 +69,7 @@ fn run_random_scenario(seed: u128) {
             |replica: &mut Replica| assert_eq!(replica.apply(&Command::Loans(&body)).unwrap(), expected);
         bank.retiring.checkpoint(apply).unwrap();
         if month % 3 == 2 {
-            bank.disk.crash(month);
+            bank.disk.simulate_power_loss(month);
             bank.retiring = Replica::open(&bank.disk).unwrap();
             apply(&mut bank.retiring);
         }
@@ -139,13 +139,13 @@ fn nothing_is_retired_while_an_earlier_release_may_read_the_checkpoint() {
     bank.retiring.retire().unwrap();
     bank.retiring.checkpoint(|_| {}).unwrap();
     assert_eq!(retired_record_count(&bank.retiring), 0);
-    assert!(bank.retiring.store.hold().pages().all(|(id, _)| id.table != Table::Retirement.number()));
+    assert!(bank.retiring.store.hold_current().pages().all(|(id, _)| id.table != Table::Retirement.number()));
 }
 
 #[test]
 fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
     let mut bank = aged_bank(Behaviour::NEWEST);
-    let (image, body) = (bank.disk.image(), bank.random_operations(12).encode());
+    let (image, body) = (bank.disk.durable_copy(), bank.random_operations(12).encode());
     let (command, applied) = (Command::Loans(&body), bank.reference.shard.applied());
     let expected = bank.reference.apply(&command).unwrap();
     let digest = bank.reference.shard.digest();
@@ -158,12 +158,16 @@ fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
         replica.checkpoint(|_| {})
     };
     for after in 0_u64.. {
-        let disk = image.image();
+        let disk = image.durable_copy();
         let mut replica = Replica::open(&disk).unwrap();
-        let effect = if after.is_multiple_of(2) { Effect::Halt } else { Effect::Tear(after) };
-        disk.fail(InjectedFault { call: None, after, effect });
+        let effect = if after.is_multiple_of(2) {
+            InjectedFaultEffect::Halt
+        } else {
+            InjectedFaultEffect::Tear(after)
+        };
+        disk.inject_fault(InjectedFault { call: None, after, effect });
         let outcome = run(&mut replica);
-        disk.crash(after);
+        disk.simulate_power_loss(after);
         let mut replica = Replica::open(&disk).unwrap();
         run(&mut replica).unwrap();
         assert_eq!(replica.shard.digest(), digest, "failure at call {after}");
@@ -179,13 +183,13 @@ fn corrupt_retired_page_stops_the_shard_and_is_reported_at_the_next_start() {
     let mut bank = aged_bank(Behaviour::NEWEST);
     bank.retiring.retire().unwrap();
     bank.retiring.checkpoint(|_| {}).unwrap();
-    let generation = bank.retiring.store.hold();
+    let generation = bank.retiring.store.hold_current();
     let pages = Path::new("checkpoint/pages");
     let decisions = PageId { table: Table::DecisionRecords.number(), page: 0 };
     let leaves = generation.pages().map(|(id, _)| id).filter(|id| id.table == Table::RetiredIds.number());
     let offsets: Vec<u64> =
         leaves.chain([decisions]).map(|id| generation.location(id).unwrap().offset()).collect();
-    let flip = || offsets.iter().for_each(|offset| assert!(bank.disk.flip(pages, offset + 9, 3)));
+    let flip = || offsets.iter().for_each(|offset| assert!(bank.disk.flip_bit(pages, offset + 9, 3)));
     flip();
     let mut replica = Replica::open(&bank.disk).expect("a restart reads no retired page");
     let retry = LoanCommand::Orders(vec![bank.loans[0].clone()]).encode();

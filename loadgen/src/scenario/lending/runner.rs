@@ -3,9 +3,9 @@
 use super::{LendingRun, LendingTally, background_workload};
 use crate::deployment::{Deployment, RunHost};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{Borrowers, Expected};
+use crate::loans::{Borrowers, ExpectedLoanTotals};
 use crate::report::RunReport;
-use crate::scenario::{Plan, Scenario, city, finalize_report, measure_disk};
+use crate::scenario::{BenchmarkPlan, Scenario, city, finalize_report, measure_disk};
 use crate::{ProgressWatch, check};
 
 /// Runs a loan scenario from an empty ledger through to verification.
@@ -14,30 +14,31 @@ use crate::{ProgressWatch, check};
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
 pub(in crate::scenario) fn run(
-    plan: &Plan,
+    plan: &BenchmarkPlan,
     host: RunHost<'_>,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<RunReport> {
-    plan.check()?;
+    plan.validate()?;
     if host.external.is_some() {
         let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
-    let mut report = site.report(plan)?;
-    report.rss_empty_bytes = site.usage().resident;
+    let mut report = site.initial_report(plan)?;
+    report.rss_empty_bytes = site.resource_usage().resident;
     let auto_debit = matches!(plan.scenario, Scenario::DayEnd | Scenario::Shenzhen);
-    let borrowers = Borrowers { seed: plan.seed, base: plan.base(), count: plan.loans, auto_debit };
+    let borrowers =
+        Borrowers { seed: plan.seed, base: plan.account_number_offset(), count: plan.loans, auto_debit };
     let lending = LendingRun { plan, site: &site, borrowers, progress };
     let mut tally = LendingTally {
-        borrowers: Expected::new(borrowers),
-        customers: check::Expected::new(background_workload(plan)),
+        borrowers: ExpectedLoanTotals::new(borrowers),
+        customers: check::ExpectedLedger::new(background_workload(plan)),
         next: 0,
     };
     lending.open()?;
     match plan.scenario {
-        Scenario::Disburse => lending.disburse_all(&mut tally, &mut report)?,
-        Scenario::Repay => lending.repay_all(&mut tally, &mut report)?,
+        Scenario::Disburse => lending.measure_disbursements(&mut tally, &mut report)?,
+        Scenario::Repay => lending.measure_repayments(&mut tally, &mut report)?,
         Scenario::DayEnd => lending.close_days(&mut tally, &mut report)?,
         Scenario::Shenzhen => city::run_month(&lending, &mut tally, &mut report)?,
         Scenario::Transfers
@@ -52,7 +53,7 @@ pub(in crate::scenario) fn run(
     }
     progress.step("check", 1);
     report.faults = tally.customers.check_accounts(site.target())?;
-    report.faults.extend(tally.borrowers.compare(site.target())?);
+    report.faults.extend(tally.borrowers.find_mismatches(site.target())?);
     finalize_report(&mut report);
     measure_disk(&mut report, site, plan.loans);
     Ok(report)

@@ -1,10 +1,10 @@
 //! `fen audit`: queries the audit streams of all nodes.
 
 use super::{send_request, unexpected_reply};
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::print::{Column, table};
+use crate::print::{Column, render_table};
 use clap::Args;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::request::{AccessControlRequest, AccessReply};
@@ -86,7 +86,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let columns = columns.map(Column::Text);
         let (changes, reads): (Vec<&AuditEntry>, Vec<&AuditEntry>) =
             entries.iter().partition(|entry| entry.is_change());
-        let render = |lines: &[&AuditEntry]| table(&columns, lines.iter().copied().map(row));
+        let render =
+            |lines: &[&AuditEntry]| render_table(&columns, lines.iter().copied().map(format_audit_row));
         if reads.is_empty() {
             render(&changes)
         } else if changes.is_empty() {
@@ -107,7 +108,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if failed_nodes.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-fn row(entry: &AuditEntry) -> Vec<String> {
+fn format_audit_row(entry: &AuditEntry) -> Vec<String> {
     let caller = if entry.who.is_empty() { "anonymous" } else { &entry.who };
     let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
     let rest = [&entry.released_by, &entry.from, &entry.op, &entry.about, &entry.ended, &entry.why];
@@ -129,13 +130,13 @@ async fn fetch_audit_lines(
     query: AuditQuery,
     limit: usize,
 ) -> Result<AuditResults, Failure> {
-    let status = connection.client()?.status().await.map_err(failure)?;
+    let status = connection.create_client()?.status().await.map_err(client_failure)?;
     let mut results = AuditResults::default();
     let request = AccessControlRequest::Audit(query);
     for node in status.nodes {
         let reply = match connection.probe_client(&node.client_address) {
             Ok(client) => send_request(&client, &request).await,
-            Err(error) => Err(failure(error)),
+            Err(error) => Err(client_failure(error)),
         };
         match reply {
             Ok(AccessReply::Audit(mut reply)) => {

@@ -36,7 +36,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Arguments { principal, days, .. } = arguments;
     let with_help = |error| {
-        ca_failure(error).help(
+        ca_failure(error).with_help(
             "--authority names the directory with authority.pem and authority.key, --request the signing request",
         )
     };

@@ -4,7 +4,7 @@ use super::{execute_and_print, send_request, unexpected_reply};
 use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::print::{Column, table};
+use crate::print::{Column, render_table};
 use clap::Args;
 use fen_access::audit::format_timestamp;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
@@ -48,8 +48,9 @@ fn now_ms() -> u64 {
 }
 
 fn fetch_proposals(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
-    let reply =
-        block_on(async { send_request(&connection.client()?, &AccessControlRequest::Proposals).await })?;
+    let reply = block_on(async {
+        send_request(&connection.create_client()?, &AccessControlRequest::Proposals).await
+    })?;
     let AccessReply::Proposals(proposals) = reply else { return Err(unexpected_reply()) };
     Ok(proposals)
 }
@@ -67,8 +68,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 serde_json::json!({
                     "id": proposal.id, "operation": proposal.operation, "text": proposal.text, "by": proposal.by,
                     "made_at": format_timestamp(proposal.made_at), "expires_at": format_timestamp(proposal.expires_at),
-                    "state": proposal.status_at(now), "hash": proposal.hash(),
-                    "decided_by": proposal.decided_by(), "refusal": proposal.rejection(), "effects": view.effects,
+                    "state": proposal.status_at(now), "hash": proposal.approval_hash(),
+                    "decided_by": proposal.decided_by(), "refusal": proposal.rejection_reason(), "effects": view.effects,
                     "reason": proposal.reason, "may_release": view.may_release, "may_withdraw": view.may_withdraw,
                 })
             })
@@ -90,7 +91,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     ];
     let row = |view: &ProposalView| {
         let proposal = &view.proposal;
-        let rejection = proposal.rejection().filter(|rejection| !rejection.is_empty());
+        let rejection = proposal.rejection_reason().filter(|rejection| !rejection.is_empty());
         vec![
             proposal.id.to_string(),
             rejection.map_or_else(
@@ -103,7 +104,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             proposal.text.clone(),
         ]
     };
-    let mut output = table(&columns, proposals.iter().map(row));
+    let mut output = render_table(&columns, proposals.iter().map(row));
     for view in &proposals {
         let (id, reason) = (view.proposal.id, &view.proposal.reason);
         if !reason.is_empty() {
@@ -127,7 +128,7 @@ fn format_effects(effects: &[ProposalEffect]) -> String {
 }
 
 /// Runs `fen approve`.
-pub(crate) fn approve(arguments: &ApproveProposalArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> Result<Exit, Failure> {
     let ApproveProposalArguments { id, withdraw, reach: connection } = arguments;
     if *withdraw {
         return execute_and_print(
@@ -140,12 +141,12 @@ pub(crate) fn approve(arguments: &ApproveProposalArguments, json: bool) -> Resul
     let view = fetch_proposals(connection)?.into_iter().find(|view| view.proposal.id == *id);
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
         Failure::rejected(translate!("cli-proposals-proposal-does-not-exist", proposal = id))
-            .help(text!("cli-proposals-fen-proposals-lists-pending-proposals"))
+            .with_help(text!("cli-proposals-fen-proposals-lists-pending-proposals"))
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.
-    let request = AccessControlRequest::Release { id: *id, hash: proposal.hash() };
-    let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
+    let request = AccessControlRequest::Release { id: *id, hash: proposal.approval_hash() };
+    let reply = block_on(async { send_request(&connection.create_client()?, &request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"id": id, "operation": proposal.operation, "done": text}))

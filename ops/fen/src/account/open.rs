@@ -76,7 +76,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been changed since the account was opened.
         let current_limit =
-            connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
+            connection.account_position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
         limit = translate!(
             "cli-account-may-be-overdrawn-by-change-this",
             current_limit = format_money(ledger, current_limit)

@@ -3,7 +3,7 @@
 //! Without a ledger, the file is validated on its own. With one (`--data`, `--endpoint`), its accounts and
 //! loans are looked up, and its items are compared with previously submitted files.
 
-use super::check_output::{check_text, json};
+use super::check_output::{check_text, format_check_json};
 use super::location::LedgerWithPaymentFiles;
 use super::{
     BatchLocation, FileArguments, file_failure, load_processing_rules, progress_bar_for, show_progress,
@@ -35,12 +35,12 @@ pub(super) struct Arguments {
 
 impl Arguments {
     /// Opens the ledger to check against, if one is specified.
-    fn bank(&self) -> Result<Option<LedgerWithPaymentFiles>, Failure> {
+    fn open_ledger_if_given(&self) -> Result<Option<LedgerWithPaymentFiles>, Failure> {
         if self.books.is_missing() {
             return Ok(None);
         }
         let location = BatchLocation::from(LedgerArguments::from(self.books.clone()));
-        location.with_files(self.files.clone()).open_existing().map(Some)
+        location.with_files_directory(self.files.clone()).open_existing().map(Some)
     }
 }
 
@@ -48,17 +48,19 @@ impl Arguments {
 pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure> {
     let FileArguments { file: path, message_id, .. } = &arguments.file;
     let (processing_rules, bank) =
-        (load_processing_rules(arguments.file.rules.as_deref())?, arguments.bank()?);
+        (load_processing_rules(arguments.file.rules.as_deref())?, arguments.open_ledger_if_given()?);
     let bar = progress_bar_for(path);
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
     let check = match &bank {
-        Some(bank) => {
-            bank.files().with_progress(&on_step).dry_run(path, &processing_rules, message_id.as_deref())
-        }
+        Some(bank) => bank.payment_files().with_progress(&on_step).dry_run(
+            path,
+            &processing_rules,
+            message_id.as_deref(),
+        ),
         None => check_offline(path, &processing_rules, message_id.as_deref(), &mut |bytes| bar.inc(bytes)),
     };
     bar.finish_and_clear();
     let check = check.map_err(|error| file_failure(path, error))?;
-    print_stdout(&if as_json { json(&check) } else { check_text(path, &check) })?;
+    print_stdout(&if as_json { format_check_json(&check) } else { check_text(path, &check) })?;
     Ok(if check.needs_review() { Exit::Rejected } else { Exit::Done })
 }

@@ -9,7 +9,7 @@ use fen_payments::booking_dates::DateShiftReason;
 use fen_payments::booking_dates::RescheduledItems;
 use fen_payments::file_store::{FileInspection, format_sum};
 use fen_payments::reason::ItemError;
-use fen_payments::repeats::{Duplicate, Duplicates};
+use fen_payments::repeats::{DuplicateItem, DuplicateReport};
 use fen_payments::values::{currency_code, format_money};
 use fen_workflows::files::FileCheckResult;
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ fn item_errors_json(errors: &[ItemErrorEntry]) -> Vec<Value> {
 }
 
 /// Formats a check result as a JSON object.
-pub(super) fn json(check: &FileCheckResult) -> String {
+pub(super) fn format_check_json(check: &FileCheckResult) -> String {
     let (checked, file) = (&check.inspection.checked, &check.inspection.file);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let repeated = check.repeats.samples.iter().map(|repeat| {
@@ -76,7 +76,7 @@ pub(super) fn check_text(path: &Path, check: &FileCheckResult) -> String {
     let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let sums: Vec<String> =
-        checked.totals().map(|(sum, currency)| format!("{} {currency}", decimal(&sum))).collect();
+        checked.formatted_totals().map(|(sum, currency)| format!("{} {currency}", decimal(&sum))).collect();
     let mut out = translate_line!(
         "cli-batch-message-id-transfers-disbursements-repayments",
         path = path.display(),
@@ -152,7 +152,7 @@ fn push_errors(push_line: &mut impl FnMut(&str), total: u64, heading: &str, list
 }
 
 /// Formats the payments that repeat an earlier file, one line per listed item.
-pub(super) fn repeats_text(repeats: &Duplicates) -> String {
+pub(super) fn repeats_text(repeats: &DuplicateReport) -> String {
     let mut out = translate!("cli-batch-paid-by-earlier-file-same-party", repeats = count(repeats.count));
     for repeat in &repeats.samples {
         if repeat.is_changed() {
@@ -187,7 +187,7 @@ pub(super) fn repeats_text(repeats: &Duplicates) -> String {
 }
 
 /// Formats the line for an item whose amount differs from the one already paid.
-fn changed_amount_text(repeat: &Duplicate) -> String {
+fn changed_amount_text(repeat: &DuplicateItem) -> String {
     let [before, amount] =
         [repeat.earlier_amount, repeat.amount].map(|amount| format_money(amount, repeat.ledger));
     let (position, id, earlier) = (repeat.position, &repeat.id, &repeat.earlier_message_id);
@@ -216,7 +216,7 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
 }
 
 /// Formats the items that no earlier file has paid, one line per listed item.
-fn new_items_text(repeats: &Duplicates) -> String {
+fn new_items_text(repeats: &DuplicateReport) -> String {
     let total = repeats.new_count;
     let mut out = translate!("cli-batch-total-new", total = count(total));
     for new in &repeats.new_samples {
@@ -241,7 +241,7 @@ fn push_remainder(out: &mut String, total: u64, listed_count: usize) {
 }
 
 /// Formats which items are skipped and which are paid when earlier files have paid part of a file.
-pub(super) fn skipped_text(repeats: &Duplicates) -> String {
+pub(super) fn skipped_text(repeats: &DuplicateReport) -> String {
     let skipped =
         plural(repeats.count, text!("cli-batch-item-is-skipped"), text!("cli-batch-items-are-skipped"));
     let mut out = format!("{} {}", count(repeats.count), skipped);

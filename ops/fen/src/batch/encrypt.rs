@@ -39,7 +39,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .unwrap_or_else(|| super::location::DEFAULT_PAYMENT_FILES_DIR.into());
     let io_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{}: {error}", directory.display()))
-            .help(text!("cli-batch-check-that-this-is-key-they-were"))
+            .with_help(text!("cli-batch-check-that-this-is-key-they-were"))
     };
     let source = match (&arguments.key, &arguments.key_command) {
         // Later commands may run in a different working directory.

@@ -39,9 +39,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             "cli-batch-is-not-finished",
             message_id = arguments.message_id
         ))
-        .help(text!("cli-batch-erase-it-once-fen-batch-status-shows")));
+        .with_help(text!("cli-batch-erase-it-once-fen-batch-status-shows")));
     }
-    let erased = bank.files().erase_remittance_texts(&entry, arguments.item.as_deref());
+    let erased = bank.payment_files().erase_remittance_texts(&entry, arguments.item.as_deref());
     let erased = erased.map_err(|error| entry_failure(&entry, error))?;
     print_erased(
         &erased,
@@ -61,7 +61,7 @@ pub(super) fn print_erased(
     if !erased.missing.is_empty() {
         let missing = erased.missing.join("; ");
         return Err(Failure::unreachable(translate!("cli-batch-not-erased-on-every-node", missing))
-            .help(text!("cli-batch-node-that-was-down-erases-it-when")));
+            .with_help(text!("cli-batch-node-that-was-down-erases-it-when")));
     }
     let text = match (json, erased.existed) {
         (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.existed})),

@@ -16,7 +16,7 @@ use fen_book::{Transfer, TransferId};
 use fen_json::reply::JsonResponse as _;
 use fen_ledger::loan_posting;
 use fen_payments::ids::FileIds;
-use fen_payments::item::Item;
+use fen_payments::item::PaymentItem;
 use uuid::Uuid;
 
 /// Show how one item was booked: its transfer, or the first transfer of its loan event.
@@ -42,7 +42,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.books.open_with_files(None)?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
-    let item = Item { end_to_end_id: arguments.end_to_end_id.clone(), ..Item::default() };
+    let item = PaymentItem { end_to_end_id: arguments.end_to_end_id.clone(), ..PaymentItem::default() };
     if item.id_in_file().is_none() {
         return Err(Failure::usage(text!("cli-batch-end-to-end-id-does-not-identify")));
     }

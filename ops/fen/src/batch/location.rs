@@ -49,7 +49,7 @@ impl LedgerWithPaymentFiles {
     }
 
     /// Returns the interface for operations on the payment files.
-    pub(crate) fn files(&self) -> files::PaymentFiles<'_> {
+    pub(crate) fn payment_files(&self) -> files::PaymentFiles<'_> {
         files::PaymentFiles::new(&*self.books, &self.directory)
     }
 }
@@ -57,14 +57,14 @@ impl LedgerWithPaymentFiles {
 impl LedgerArguments {
     /// Opens an existing ledger and the payer-supplied texts of its payment files.
     pub(crate) fn open_with_texts(&self) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
-        let bank = LedgerWithPaymentFiles::with_default_directory(self.open()?, self.directory());
-        let texts = bank.files().remittance_store();
+        let bank = LedgerWithPaymentFiles::with_default_directory(self.open()?, self.data_directory());
+        let texts = bank.payment_files().remittance_store();
         Ok((bank.books, texts))
     }
 
     /// Opens an existing ledger with its payment files.
     pub(crate) fn open_with_files(&self, files: Option<PathBuf>) -> Result<LedgerWithPaymentFiles, Failure> {
-        BatchLocation::from(self.clone()).with_files(files).open_existing()
+        BatchLocation::from(self.clone()).with_files_directory(files).open_existing()
     }
 }
 
@@ -76,7 +76,7 @@ impl From<LedgerArguments> for BatchLocation {
 
 impl BatchLocation {
     /// Overrides the directory of payment files.
-    pub(crate) fn with_files(self, files: Option<PathBuf>) -> Self {
+    pub(crate) fn with_files_directory(self, files: Option<PathBuf>) -> Self {
         Self { files, ..self }
     }
 
@@ -93,7 +93,7 @@ impl BatchLocation {
     /// Returns whether other processes may execute files concurrently. A data directory is opened
     /// exclusively.
     pub(crate) fn is_shared(&self) -> bool {
-        self.at.directory().is_none()
+        self.at.data_directory().is_none()
     }
 
     fn connect(
@@ -106,14 +106,14 @@ impl BatchLocation {
                 Arc::new(cluster_for_long_work(&connect)?.in_order())
             }
         };
-        let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.directory());
+        let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.data_directory());
         let files_argument = self
             .files
             .as_ref()
             .map(|files| format!(" --files {}", shell_quote(&files.display().to_string())));
         Ok(LedgerWithPaymentFiles {
             directory: self.files.clone().unwrap_or(default_bank.directory),
-            arguments: self.at.arguments() + &files_argument.unwrap_or_default(),
+            arguments: self.at.to_shell_arguments() + &files_argument.unwrap_or_default(),
             books: default_bank.books,
         })
     }

@@ -1,6 +1,6 @@
 //! Text and JSON output of `fen batch`.
 
-use crate::print::{Column, count, shell_quote, table as print_table};
+use crate::print::{Column, count, render_table as print_table, shell_quote};
 use data_encoding::HEXLOWER;
 use fen_book::Timestamp;
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
@@ -39,14 +39,14 @@ fn entry_json(entry: &BatchEntry) -> Value {
         "changed_at": entry.changed_at.get(),
         "key": format!("0x{:032x}", file.key),
         "sha256": HEXLOWER.encode(&file.content),
-        "per_second": throughput(entry).map(|(rate, _)| rate.round()),
-        "seconds_left": throughput(entry).map(|(_, left)| left.round()),
+        "per_second": rate_and_seconds_remaining(entry).map(|(rate, _)| rate.round()),
+        "seconds_left": rate_and_seconds_remaining(entry).map(|(_, left)| left.round()),
     })
 }
 
 /// Returns the items per second of a running file since it last resumed, and the seconds remaining at that
 /// rate.
-fn throughput(entry: &BatchEntry) -> Option<(f64, f64)> {
+fn rate_and_seconds_remaining(entry: &BatchEntry) -> Option<(f64, f64)> {
     let is_running = matches!(entry.state, BatchState::GoesOn | BatchState::Posts | BatchState::Voids);
     let nanoseconds = entry.changed_at.get().saturating_sub(entry.goes_since.get());
     let items = entry.progress.position.saturating_sub(entry.goes_from);
@@ -77,7 +77,7 @@ pub(super) fn format_amount_paid(file: &BatchFile, progress: &BatchProgress) -> 
 }
 
 /// Formats files as one JSON object per line.
-pub(super) fn json(entries: &[BatchEntry]) -> String {
+pub(super) fn format_json_lines(entries: &[BatchEntry]) -> String {
     entries.iter().fold(String::new(), |mut out, file_entry| {
         writeln!(out, "{}", entry_json(file_entry)).expect("writing to a string cannot fail");
         out
@@ -85,7 +85,7 @@ pub(super) fn json(entries: &[BatchEntry]) -> String {
 }
 
 /// Formats files as a table. `now` is set if another process may be executing them.
-pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
+pub(super) fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
     if entries.is_empty() {
         return translate_line!("cli-batch-no-files-have-been-submitted-yet");
     }
@@ -126,7 +126,7 @@ fn format_batch_state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
     match entry.state {
         BatchState::AwaitsRelease => translate!("cli-batch-awaiting-approval"),
         BatchState::GoesOn if is_active => {
-            let rate = throughput(entry).map_or_else(String::new, |(rate, _)| {
+            let rate = rate_and_seconds_remaining(entry).map_or_else(String::new, |(rate, _)| {
                 translate!("cli-batch-rate-second", rate = format_args!("{rate:.0}"))
             });
             translate!(

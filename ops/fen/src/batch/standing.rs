@@ -2,11 +2,11 @@
 //! file in any format; `fen day-end run` executes each on its due days, as an item of that day's file.
 
 use super::erase::print_erased;
-use super::{BatchLocation, failure, file_failure, load_processing_rules, show_progress};
+use super::{BatchLocation, file_failure, load_processing_rules, payment_files_failure, show_progress};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, user_name_parser};
-use crate::print::{Column, count, table};
+use crate::print::{Column, count, render_table};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::payment_files::Instruction;
@@ -99,14 +99,14 @@ struct CreateInstructionArguments {
     place: BatchLocation,
 }
 
-const UNITS: [(&str, PeriodUnit); 3] =
+const PERIOD_UNIT_NAMES: [(&str, PeriodUnit); 3] =
     [("day", PeriodUnit::Day), ("week", PeriodUnit::Week), ("month", PeriodUnit::Month)];
 
 fn parse_period(text: &str) -> Result<Period, String> {
     let digits = text.len() - text.trim_start_matches(|digit: char| digit.is_ascii_digit()).len();
     let (number, unit) = text.split_at(digits);
     let unit = unit.strip_suffix('s').unwrap_or(unit);
-    let unit = UNITS.into_iter().find(|(name, _)| *name == unit).map(|(_, unit)| unit);
+    let unit = PERIOD_UNIT_NAMES.into_iter().find(|(name, _)| *name == unit).map(|(_, unit)| unit);
     let every = if number.is_empty() { Some(1) } else { number.parse().ok().filter(|every| *every > 0) };
     match (unit, every) {
         (Some(unit), Some(every)) => Ok(Period { unit, every }),
@@ -115,7 +115,8 @@ fn parse_period(text: &str) -> Result<Period, String> {
 }
 
 fn period_name(period: Period) -> String {
-    let name = UNITS.into_iter().find(|(_, unit)| *unit == period.unit).map_or("", |(name, _)| name);
+    let name =
+        PERIOD_UNIT_NAMES.into_iter().find(|(_, unit)| *unit == period.unit).map_or("", |(name, _)| name);
     if period.every == 1 { name.to_owned() } else { format!("{} {name}s", period.every) }
 }
 
@@ -131,7 +132,7 @@ fn frequency_text(period: Period) -> String {
     }
 }
 
-fn date(date: BusinessDate) -> String {
+fn format_date(date: BusinessDate) -> String {
     Day::from_number(date.get()).map_or_else(String::new, |day| day.to_string())
 }
 
@@ -141,9 +142,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         StandingInstructionCommand::Create(arguments) => create(arguments, json),
         StandingInstructionCommand::List { place: location } => {
             let bank = location.open_existing()?;
-            let instructions = bank.files().list_standing_instructions().map_err(failure)?;
+            let instructions =
+                bank.payment_files().list_standing_instructions().map_err(payment_files_failure)?;
             let (found, business_date, mut texts) =
-                (&instructions.found, instructions.begun, bank.files().remittance_store());
+                (&instructions.found, instructions.begun, bank.payment_files().remittance_store());
             print_stdout(&if json {
                 json_lines(found, business_date, &mut texts)
             } else {
@@ -152,18 +154,17 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             Ok(Exit::Done)
         }
         StandingInstructionCommand::Cancel { name, by, place: location } => {
-            let status = location.open_existing()?.files().cancel_standing(name, by);
+            let status = location.open_existing()?.payment_files().cancel_standing(name, by);
             if let Err(PaymentFilesError::Rejected(status)) = &status {
                 let rejected = Failure::rejected(translate!(
                     "cli-batch-was-not-cancelled",
                     name,
                     status = i18n::rejection_message(status.name()).unwrap_or(status.name())
                 ));
-                return Err(
-                    rejected.help(text!("cli-batch-fen-batch-standing-list-shows-existing-instructions"))
-                );
+                return Err(rejected
+                    .with_help(text!("cli-batch-fen-batch-standing-list-shows-existing-instructions")));
             }
-            let status = status.map_err(failure)?;
+            let status = status.map_err(payment_files_failure)?;
             print_stdout(&if json {
                 format!("{}\n", json!({"name": name, "status": status.name()}))
             } else {
@@ -172,7 +173,11 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             Ok(Exit::Done)
         }
         StandingInstructionCommand::Erase { name, place: location } => {
-            let erased = location.open_existing()?.files().erase_standing(name).map_err(failure)?;
+            let erased = location
+                .open_existing()?
+                .payment_files()
+                .erase_standing(name)
+                .map_err(payment_files_failure)?;
             print_erased(
                 &erased,
                 ("name", name),
@@ -195,7 +200,8 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
     };
     let bar = ProgressBar::hidden();
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
-    let result = bank.files().with_progress(&on_step).create_standing(path, &processing_rules, &recurring);
+    let result =
+        bank.payment_files().with_progress(&on_step).create_standing(path, &processing_rules, &recurring);
     bar.finish_and_clear();
     let summary = result.map_err(|error| file_failure(path, error))?;
     let text = if json {
@@ -221,11 +227,11 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
 
 /// Returns the payer's remittance information or reference.
 fn remittance_text(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
-    let payer_texts = texts.for_instruction(&instruction.name).unwrap_or_default().texts;
+    let payer_texts = texts.texts_for_instruction(&instruction.name).unwrap_or_default().texts;
     if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }
 }
 
-fn amount(instruction: &Instruction) -> String {
+fn format_instruction_amount(instruction: &Instruction) -> String {
     instruction
         .amount
         .map_or_else(|| "due".to_owned(), |amount| format_money(amount.get(), instruction.ledger.get()))
@@ -238,12 +244,12 @@ fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             "debit_account": format_id(instruction.debit_account_id.get()),
             "credit_account": format_id(instruction.credit_account_id.get()),
             "loan_id": format_id(instruction.loan_id),
-            "amount": amount(instruction),
+            "amount": format_instruction_amount(instruction),
             "currency": currency_code(instruction.ledger.get()),
             "every": period_name(instruction.every),
-            "first_on": date(instruction.first_on),
-            "last_on": instruction.last_on.map(date),
-            "next_on": instruction.next_after(business_date).map(date),
+            "first_on": format_date(instruction.first_on),
+            "last_on": instruction.last_on.map(format_date),
+            "next_on": instruction.next_after(business_date).map(format_date),
             "given_by": instruction.given_by,
             "cancelled_by": instruction.cancelled_by,
             "remittance": remittance_text(instruction, texts),
@@ -269,7 +275,7 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
     ];
     let rows = found.iter().map(|instruction| {
         let from = instruction.debit_account_id;
-        let next = instruction.next_after(business_date).map(date);
+        let next = instruction.next_after(business_date).map(format_date);
         let ended = if instruction.cancelled_by.is_empty() {
             text!("cli-batch-ended")
         } else {
@@ -285,9 +291,10 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             },
             format!(
                 "{} {}",
-                instruction
-                    .amount
-                    .map_or_else(|| text!("cli-batch-due-of-loan").to_owned(), |_| amount(instruction)),
+                instruction.amount.map_or_else(
+                    || text!("cli-batch-due-of-loan").to_owned(),
+                    |_| format_instruction_amount(instruction)
+                ),
                 currency_code(instruction.ledger.get())
             ),
             frequency_text(instruction.every),
@@ -296,5 +303,5 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             instruction.given_by.clone(),
         ]
     });
-    table(&columns, rows)
+    render_table(&columns, rows)
 }

@@ -3,7 +3,7 @@
 //!
 //! Payer-supplied texts come from the locally stored files or from the cluster's nodes.
 
-use super::{failure, write_atomically};
+use super::{payment_files_failure, write_atomically};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_day;
@@ -82,11 +82,15 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     };
     let bank = arguments.books.open_with_files(arguments.files.clone())?;
     // Before its first business date, a ledger uses the UTC calendar date.
-    let today = bank.files().business_date().map_err(failure)?.unwrap_or(now(&PaymentFileRules::default()).0);
+    let today = bank
+        .payment_files()
+        .business_date()
+        .map_err(payment_files_failure)?
+        .unwrap_or(now(&PaymentFileRules::default()).0);
     if from > today {
         return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));
     }
-    let mut context = StatementContext { today, payment_details: bank.files().remittance_store() };
+    let mut context = StatementContext { today, payment_details: bank.payment_files().remittance_store() };
     let mut pages = |after: Option<&str>| Ok(bank.books.statement(request, after.map(str::to_owned))?);
     let request = StatementRequest { kind, days: (from, to), created: &utc_now() };
     write_atomically(arguments.out.as_deref(), |out| {

@@ -14,7 +14,7 @@ use crate::ids::user_name_parser;
 use clap::Args;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::reason::{FileError, Reason};
-use fen_payments::repeats::Duplicates;
+use fen_payments::repeats::DuplicateReport;
 use fen_payments::report::status_report;
 use fen_workflows::files::{DuplicatePolicy, FileEvent, LoadedRules, PaymentFilesError, utc_now};
 use std::fs::File;
@@ -53,7 +53,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.place.open()?;
     let bar = progress_bar_for(path);
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
-    let (files, by) = (bank.files().with_progress(&on_step), (&*arguments.by, message_id.as_deref()));
+    let (files, by) = (bank.payment_files().with_progress(&on_step), (&*arguments.by, message_id.as_deref()));
     let on_repeats = match (arguments.confirm_repeats, arguments.only_new) {
         (true, _) => DuplicatePolicy::PayAgain,
         (false, true) => DuplicatePolicy::PayOnlyNew,
@@ -73,7 +73,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Err(error) => {
             if let Some(report) = &arguments.report {
                 // The status report is machine-readable, so it is not translated.
-                let rejection = i18n::in_english(|| rejection(&error));
+                let rejection = i18n::in_english(|| file_rejection(&error));
                 let rejection = match (&rejection, &error) {
                     (None, PaymentFilesError::Store(FileStoreError::Rejected(error))) => Some(error),
                     (rejection, _) => rejection.as_ref(),
@@ -83,7 +83,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 }
             }
             let error =
-                rejection(&error).map_or(error, |rejection| FileStoreError::Rejected(rejection).into());
+                file_rejection(&error).map_or(error, |rejection| FileStoreError::Rejected(rejection).into());
             return Err(file_failure(path, error));
         }
     };
@@ -100,7 +100,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let only_skipped_repeats = || {
         registered.skipped.changed == 0
             && files
-                .reload(&registered.entry)
+                .reload_entry(&registered.entry)
                 .is_ok_and(|current| current.progress.refused == registered.skipped.count)
     };
     if exit == Exit::Rejected && registered.skipped.count > 0 && only_skipped_repeats() {
@@ -108,29 +108,29 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     if let Some(report) = &arguments.report {
         let entry =
-            files.reload(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
+            files.reload_entry(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
         write_result(&bank, &entry, ResultFormat::StatusReport, Some(report))?;
     }
     Ok(exit)
 }
 
 /// Returns the error for a file that is held because it repeats earlier payments.
-pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
+pub(super) fn held_for_repeats(repeats: &DuplicateReport) -> FileError {
     let remedy = if repeats.new_count == 0 {
         text!("cli-batch-nothing-was-executed-to")
     } else {
         text!("cli-batch-nothing-was-executed-resubmit")
     };
-    FileError::of(Reason::Duplicate, "", repeats_text(repeats)).with_help(remedy)
+    FileError::with_reason(Reason::Duplicate, "", repeats_text(repeats)).with_help(remedy)
 }
 
 /// Returns the rejection for a file that was not registered, including when it could not be compared with
 /// earlier files.
-fn rejection(error: &PaymentFilesError) -> Option<FileError> {
+fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
     match error {
         PaymentFilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
         PaymentFilesError::Stopped(error) => Some(
-            FileError::of(
+            FileError::with_reason(
                 Reason::Narrative,
                 "",
                 translate!("cli-batch-cannot-compare-with-earlier-files", error),

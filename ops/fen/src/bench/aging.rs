@@ -1,6 +1,6 @@
 //! `fen bench aging`: its options and its output. The benchmark is implemented in `fen_loadgen::aging`.
 
-use super::{Arguments, StepProgress, TransferIdScheme, failure, scale};
+use super::{Arguments, StepProgress, TransferIdScheme, load_error_to_failure, scale};
 use crate::exit::{Exit, Failure, print_stdout};
 use fen_loadgen::aging::{self, AgingPlan};
 
@@ -22,7 +22,7 @@ fn inapplicable_option(arguments: &Arguments) -> Option<&'static str> {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(option) = inapplicable_option(arguments) {
         return Err(Failure::usage(format!("{option} does not apply to `aging`"))
-            .help("fen bench aging --years 5 --loans 200000"));
+            .with_help("fen bench aging --years 5 --loans 200000"));
     }
     let defaults = AgingPlan::default();
     let plan = AgingPlan {
@@ -33,8 +33,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let bar = StepProgress::default();
     let report = aging::run(&plan, &bar);
-    bar.end();
-    let report = report.map_err(|error| failure(&error))?;
+    bar.clear_bar();
+    let report = report.map_err(|error| load_error_to_failure(&error))?;
     if json {
         let line = serde_json::to_string(&report)
             .map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;

@@ -1,6 +1,6 @@
 //! `fen bench overload`: its options and its output. The benchmark is implemented in `fen_loadgen::overload`.
 
-use super::{Arguments, StepProgress, failure, scale};
+use super::{Arguments, StepProgress, load_error_to_failure, scale};
 use crate::exit::{Exit, Failure, print_stdout};
 use fen_loadgen::overload::{self, OverloadPlan};
 use std::path::Path;
@@ -23,8 +23,8 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
     };
     let bar = StepProgress::default();
     let report = overload::run(&plan, program, &bar);
-    bar.end();
-    let report = report.map_err(|error| failure(&error))?;
+    bar.clear_bar();
+    let report = report.map_err(|error| load_error_to_failure(&error))?;
     print_stdout(&if json { format!("{}\n", serde_json::json!(report)) } else { report.to_string() })?;
     Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }

@@ -1,6 +1,6 @@
 //! `fen bench scale`: its options and its output. The benchmark is implemented in `fen_loadgen::scale`.
 
-use super::{Arguments, StepProgress, failure, write_page};
+use super::{Arguments, StepProgress, load_error_to_failure, write_page};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, ValueEnum};
 use fen_loadgen::scale::{self, CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
@@ -91,7 +91,7 @@ pub(super) fn single_run_options(arguments: &Arguments) -> impl Iterator<Item = 
     options.into_iter().filter_map(|(name, is_given)| is_given.then_some(name))
 }
 
-fn plan(arguments: &Arguments) -> ScalePlan {
+fn build_scale_plan(arguments: &Arguments) -> ScalePlan {
     let options = &arguments.scale;
     let workload = match options.workload {
         None | Some(WorkloadName::Transfers) => ScaleWorkload::Transfers,
@@ -100,7 +100,7 @@ fn plan(arguments: &Arguments) -> ScalePlan {
         Some(WorkloadName::HotMerchant) => ScaleWorkload::HotMerchant,
     };
     let nodes = if options.nodes.is_empty() { vec![3, 6, 12, 24] } else { options.nodes.clone() };
-    let defaults = ScalePlan::of(workload, nodes);
+    let defaults = ScalePlan::for_workload(workload, nodes);
     ScalePlan {
         method: match options.method {
             Some(ScaleMeasurementMethod::Accounting) => ScaleMethod::Accounting,
@@ -124,12 +124,12 @@ fn plan(arguments: &Arguments) -> ScalePlan {
 pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<Exit, Failure> {
     if let Some(option) = inapplicable_option(arguments) {
         return Err(Failure::usage(format!("{option} does not apply to `scale`"))
-            .help("fen bench scale --nodes 3,6 --workload loans --duration 12"));
+            .with_help("fen bench scale --nodes 3,6 --workload loans --duration 12"));
     }
     let bar = StepProgress::default();
-    let report = scale::run(&plan(arguments), program, &bar);
-    bar.end();
-    let report = report.map_err(|error| failure(&error))?;
+    let report = scale::run(&build_scale_plan(arguments), program, &bar);
+    bar.clear_bar();
+    let report = report.map_err(|error| load_error_to_failure(&error))?;
     if json {
         let line = serde_json::to_string(&report)
             .map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;
@@ -137,6 +137,6 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
     } else {
         print_stdout(&report.to_string())?;
     }
-    write_page(arguments.report.as_deref(), || report.page())?;
+    write_page(arguments.report.as_deref(), || report.render_html_page())?;
     Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }

@@ -32,7 +32,7 @@ pub(super) struct LogArchiveArguments {
 }
 
 /// Runs the command.
-pub(super) fn show(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn show_restorable_span(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
     let span = backup::find_restorable_span(
         options.keys.backup_dir(&options.folder)?,
         &options.logs,
@@ -82,7 +82,7 @@ pub(super) fn show(options: &LogArchiveArguments, json: bool) -> Result<(), Fail
             "{}: the cluster's log has diverged from this archive, so its later changes are not archived",
             fen_api::cluster_status::name(*group)
         ))
-        .help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
+        .with_help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
     }
     match span.corrupt.first() {
         None => Ok(()),
@@ -90,6 +90,6 @@ pub(super) fn show(options: &LogArchiveArguments, json: bool) -> Result<(), Fail
             "corrupt files: {}; the first is {first}",
             count(span.corrupt.len() as u64)
         ))
-        .help("take a backup now: every point in time after it will be restorable again")),
+        .with_help("take a backup now: every point in time after it will be restorable again")),
     }
 }

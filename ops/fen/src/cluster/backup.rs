@@ -1,7 +1,7 @@
 //! `fen cluster backup` and `fen cluster restore`.
 
 use super::Config;
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use crate::print::plural;
 use crate::progress;
@@ -38,7 +38,7 @@ impl KeyArguments {
             (None, None) => None,
         };
         let keys = keys.transpose().map_err(|reason| Failure::usage(format!("key: {reason}")))?;
-        Ok(BackupDirectory::from(path).with_keys(keys))
+        Ok(BackupDirectory::from(path).with_encryption_keys(keys))
     }
 }
 
@@ -113,10 +113,10 @@ fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Re
 
 pub(super) fn backup_error(error: BackupError) -> Failure {
     match error {
-        BackupError::Client(error) => failure(error),
+        BackupError::Client(error) => client_failure(error),
         BackupError::File { .. } => Failure::unreachable(error.to_string()),
         BackupError::Rejected(reason) => Failure::rejected(reason),
-        BackupError::Corrupt(_) => Failure::rejected(error.to_string()).help(
+        BackupError::Corrupt(_) => Failure::rejected(error.to_string()).with_help(
             "fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
         ),
     }
@@ -127,7 +127,7 @@ pub(super) fn backup_error(error: BackupError) -> Failure {
 async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
     let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since_epoch| since_epoch.as_millis());
     let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
-    let nodes = reach.client()?.status().await.map_err(failure)?.nodes;
+    let nodes = reach.create_client()?.status().await.map_err(client_failure)?.nodes;
     let notifications = nodes.iter().map(|node| async move {
         reach.probe_client(&node.client_address)?.report_backup(at_ms, is_checked).await
     });
@@ -144,7 +144,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
     };
     let backup_dir = options.keys.backup_dir(&options.folder)?;
     let result = block_on(async {
-        let client = options.reach.client()?;
+        let client = options.reach.create_client()?;
         backup::take_and_verify_backup(&client, backup_dir, options.check, &on_progress)
             .await
             .map_err(backup_error)
@@ -184,7 +184,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
             plural(corrupt.len() as u64, "is", "are"),
             corrupt[0]
         ))
-        .help(
+        .with_help(
             "restore the files from a second copy of the backup directory, or delete the backups that \
              need them; also check the disk",
         ));
@@ -196,7 +196,9 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
         "the backup is complete, but the ledger is inconsistent: {}",
         errors.join("; ")
     ))
-    .help("fen verify --endpoint lists the transfers and the remedy; keep the earlier backups until then"))
+    .with_help(
+        "fen verify --endpoint lists the transfers and the remedy; keep the earlier backups until then",
+    ))
 }
 
 /// Runs `fen cluster restore`.

@@ -67,7 +67,7 @@ pub(super) struct RevokeCertificateArguments {
 }
 
 /// Runs `fen cluster issue`.
-pub(super) fn issue(options: &IssueCertificateArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Result<(), Failure> {
     let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
     let authority = CaDirectory::open_or_create(&options.authority).map_err(ca_failure)?;
@@ -101,7 +101,7 @@ pub(super) fn issue(options: &IssueCertificateArguments, json: bool) -> Result<(
 }
 
 /// Runs `fen cluster revoke`.
-pub(super) fn revoke(options: &RevokeCertificateArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Result<(), Failure> {
     let notifies_cluster = !options.endpoint.is_empty();
     let crls = match &options.authority {
         Some(dir) => {
@@ -139,7 +139,8 @@ pub(super) fn revoke(options: &RevokeCertificateArguments, json: bool) -> Result
 /// Earlier releases do not report them.
 fn fetch_cluster_crls(options: &RevokeCertificateArguments) -> Result<String, Failure> {
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
-    match block_on(async { send_request(&connection.client()?, &AccessControlRequest::Revoked).await }) {
+    match block_on(async { send_request(&connection.create_client()?, &AccessControlRequest::Revoked).await })
+    {
         Ok(AccessReply::Revoked { lists: crls }) => Ok(crls),
         Ok(_) => Err(unexpected_reply()),
         Err(error) if error.code() == Some(fen_api::ErrorCode::Unsupported) => Ok(String::new()),
@@ -157,7 +158,7 @@ fn publish_crls(options: &RevokeCertificateArguments, crls: &[PathBuf]) -> Resul
     let crls = crls.iter().map(read).collect::<Result<Vec<_>, _>>()?.join("\n");
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
     let request = AccessControlRequest::RevokeCertificates { lists: crls };
-    let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
+    let reply = block_on(async { send_request(&connection.create_client()?, &request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     Ok(text)
 }

@@ -4,7 +4,7 @@
 //! configuration. The descriptions of problems can quote a command, so only their codes are included.
 
 use super::status;
-use crate::connect::{ClusterArgs, DEFAULT_TIMEOUT, block_on, failure};
+use crate::connect::{ClusterArgs, DEFAULT_TIMEOUT, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_api::{Client, ClientError, wire};
@@ -40,7 +40,7 @@ struct BundleContents {
 }
 
 impl BundleContents {
-    fn add(&mut self, path: String, result: Result<String, ClientError>) {
+    fn add_file_result(&mut self, path: String, result: Result<String, ClientError>) {
         match result {
             Ok(text) => self.files.push((path, text)),
             Err(error) => self.missing.push(format!("{path}: {error}")),
@@ -52,9 +52,9 @@ pub(super) fn run(arguments: &DebugBundleArguments, json: bool) -> Result<Exit, 
     let directory = &arguments.directory;
     if directory.exists() {
         return Err(Failure::rejected(format!("{} already exists", directory.display()))
-            .help("specify a new directory"));
+            .with_help("specify a new directory"));
     }
-    let BundleContents { mut files, missing } = block_on(collect(arguments))?;
+    let BundleContents { mut files, missing } = block_on(collect_bundle(arguments))?;
     let report: String = missing.iter().flat_map(|line| [line.as_str(), "\n"]).collect();
     if !missing.is_empty() {
         files.push(("missing.txt".to_owned(), report.clone()));
@@ -79,11 +79,11 @@ fn write(path: &Path, text: &str) -> std::io::Result<()> {
     std::fs::write(path, text)
 }
 
-async fn collect(arguments: &DebugBundleArguments) -> Result<BundleContents, Failure> {
+async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleContents, Failure> {
     let (overview, findings) = status::fetch_with_findings(&arguments.reach).await?;
-    let summary = without_descriptions(status::to_json(&overview, &findings));
+    let summary = without_descriptions(status::cluster_status_json(&overview, &findings));
     let mut contents = BundleContents::default();
-    contents.add("status.json".to_owned(), Ok(format!("{summary:#}\n")));
+    contents.add_file_result("status.json".to_owned(), Ok(format!("{summary:#}\n")));
     let mut nodes: Vec<(u64, ClusterArgs)> = (overview.reply.nodes.iter())
         .map(|node| (node.id, arguments.reach.with_endpoints(&node.client_address)))
         .collect();
@@ -122,26 +122,29 @@ async fn collect_node(
     let timeout = DEFAULT_TIMEOUT + Duration::from_secs(profile_seconds.unwrap_or(0));
     let options = reach.options_with_timeout(timeout)?.with_attempt_timeout(timeout);
     // A client follows hints to the leader, so each call gets a new one.
-    let client = || -> Result<Client, Failure> { reach.connect(options.clone()).map_err(failure) };
+    let client = || -> Result<Client, Failure> { reach.connect(options.clone()).map_err(client_failure) };
     let path = |name: &str| format!("node-{node}/{name}");
     let mut contents = BundleContents::default();
     let reply = client()?.status().await;
     let is_responsive = reply.is_ok();
-    contents.add(path("raft.json"), reply.map(|reply| format!("{:#}\n", raft_state(&reply))));
+    contents.add_file_result(path("raft.json"), reply.map(|reply| format!("{:#}\n", raft_state(&reply))));
     if !is_responsive {
         return Ok(contents);
     }
     match client()?.diagnostics().await {
         Ok(reply) => {
             let lines = reply["log"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            contents.add(path("log.jsonl"), Ok(lines.flat_map(|line| [line, "\n"]).collect()));
-            contents.add(path("config.json"), Ok(format!("{:#}\n", reply["config"])));
-            contents.add(path("metrics.txt"), Ok(reply["metrics"].as_str().unwrap_or_default().to_owned()));
+            contents.add_file_result(path("log.jsonl"), Ok(lines.flat_map(|line| [line, "\n"]).collect()));
+            contents.add_file_result(path("config.json"), Ok(format!("{:#}\n", reply["config"])));
+            contents.add_file_result(
+                path("metrics.txt"),
+                Ok(reply["metrics"].as_str().unwrap_or_default().to_owned()),
+            );
         }
-        Err(error) => contents.add(path("{log.jsonl,config.json,metrics.txt}"), Err(error)),
+        Err(error) => contents.add_file_result(path("{log.jsonl,config.json,metrics.txt}"), Err(error)),
     }
     if let Some(seconds) = profile_seconds {
-        contents.add(path("cpu.folded"), client()?.cpu_profile(seconds).await);
+        contents.add_file_result(path("cpu.folded"), client()?.cpu_profile(seconds).await);
     }
     Ok(contents)
 }
@@ -172,7 +175,7 @@ mod tests {
             ..ClusterStatus::default()
         };
         let findings = [(1, vec![Finding::new(FindingCode::ReplicaStopped, reason)])].into();
-        let full = status::to_json(&overview, &findings);
+        let full = status::cluster_status_json(&overview, &findings);
         assert!(full.to_string().contains("4711"));
         let summary = without_descriptions(full).to_string();
         assert!(summary.contains("replica_stopped") && !summary.contains("4711"), "{summary}");

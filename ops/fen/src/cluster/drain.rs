@@ -1,22 +1,22 @@
 //! `fen cluster drain`: transfers all of a node's leaderships to other nodes.
 
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use fen_api::problems::name;
 use serde_json::json;
 
-pub(super) fn drain(connection: &ClusterArgs, node: u64, json: bool) -> Result<(), Failure> {
+pub(super) fn drain_node(connection: &ClusterArgs, node: u64, json: bool) -> Result<(), Failure> {
     let groups = block_on(async {
-        let client = connection.client()?;
-        let status = client.status().await.map_err(failure)?;
+        let client = connection.create_client()?;
+        let status = client.status().await.map_err(client_failure)?;
         let entry = status.nodes.iter().find(|entry| entry.id == node);
         let entry = entry.ok_or_else(|| Failure::rejected(format!("node {node} does not exist")))?;
         // The node itself knows best which groups it leads. A node that is down leads none.
-        let target = connection.probe_client(&entry.client_address).map_err(failure)?;
+        let target = connection.probe_client(&entry.client_address).map_err(client_failure)?;
         let target = target.status().await.map_err(|error| {
             Failure::unreachable(format!("node {node} is not responding, so it leads no groups: {error}"))
         })?;
-        client.drain(&target).await.map_err(failure)
+        client.drain(&target).await.map_err(client_failure)
     })?;
     print_stdout(&if json {
         format!("{}\n", json!({"node": node, "handed_over": groups}))

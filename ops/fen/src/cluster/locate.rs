@@ -1,8 +1,8 @@
 //! `fen cluster locate`: shows which shard serves an account.
 
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
-use crate::print::{Column, table};
+use crate::print::{Column, render_table};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -22,7 +22,9 @@ pub(super) struct LocateArguments {
 
 /// Runs the command.
 pub(super) fn run(options: &LocateArguments, json: bool) -> Result<(), Failure> {
-    let reply = block_on(async { options.reach.client()?.locate(&options.accounts).await.map_err(failure) })?;
+    let reply = block_on(async {
+        options.reach.create_client()?.locate(&options.accounts).await.map_err(client_failure)
+    })?;
     if json {
         return print_stdout(&format!("{}\n", json!({"accounts": reply})));
     }
@@ -38,5 +40,5 @@ pub(super) fn run(options: &LocateArguments, json: bool) -> Result<(), Failure> 
     });
     let columns =
         [Column::Text("ACCOUNT"), Column::Number("SLOT"), Column::Number("SHARD"), Column::Text("NODES")];
-    print_stdout(&table(&columns, rows))
+    print_stdout(&render_table(&columns, rows))
 }

@@ -1,6 +1,6 @@
 //! Requests a membership change and monitors its progress.
 
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use fen_api::{Client, ClientError};
 use serde_json::json;
@@ -19,8 +19,8 @@ pub(super) fn apply_change(
     change: impl AsyncFnOnce(&Client) -> Result<(), ClientError>,
 ) -> Result<(), Failure> {
     block_on(async {
-        let client = connection.client()?;
-        change(&client).await.map_err(failure)?;
+        let client = connection.create_client()?;
+        change(&client).await.map_err(client_failure)?;
         if detach {
             return print_change_in_progress(json);
         }
@@ -52,7 +52,7 @@ pub(super) async fn wait_for_plan(client: &Client, json: bool) -> Result<(), Fai
     let shows_progress = !json && std::io::stderr().is_terminal();
     let mut last_steps: Vec<String> = Vec::new();
     loop {
-        let steps = client.plan().await.map_err(failure)?;
+        let steps = client.plan().await.map_err(client_failure)?;
         if steps.is_empty() {
             return Ok(());
         }

@@ -45,10 +45,10 @@ pub(super) struct PrepareClusterArguments {
 }
 
 /// Runs the command.
-pub(super) fn prepare(options: &PrepareClusterArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> Result<(), Failure> {
     let dir = &options.folder;
     if dir.exists() {
-        return Err(Failure::rejected(format!("{} already exists", dir.display())).help(
+        return Err(Failure::rejected(format!("{} already exists", dir.display())).with_help(
             "specify another directory; to renew the certificates of an existing cluster, use `fen \
                  cluster issue`",
         ));
@@ -74,7 +74,7 @@ pub(super) fn prepare(options: &PrepareClusterArguments, json: bool) -> Result<(
     let authority = CaDirectory::open_or_create(&dir.join("authority")).map_err(ca_failure)?;
     for (node, host) in (1..).zip(&options.hosts) {
         let file = dir.join(format!("node-{node}")).join("node.toml");
-        write(&file, &with_storage(&render_config(&cluster, node, host), &options.data_dir, archive))?;
+        write(&file, &fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive))?;
         let config = Config::read(&file).map_err(|error| Failure::usage(error.to_string()))?;
         authority.issue_node(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
     }
@@ -118,7 +118,7 @@ fn render_config(cluster: &str, node: u64, host: &str) -> String {
 }
 
 /// Sets a configuration's data directory and log archive. A JSON string is also a valid TOML string.
-fn with_storage(config: &str, data_dir: &str, archive: Option<&str>) -> String {
+fn fill_storage_paths(config: &str, data_dir: &str, archive: Option<&str>) -> String {
     let text = config.replace(DATA_PLACEHOLDER, &json!(data_dir).to_string());
     let Some(archive) = archive else { return text };
     text.replace(ARCHIVE_PLACEHOLDER, &format!("[archive]\ndirectory = {}", json!(archive)))
@@ -159,7 +159,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("node.toml");
         for archive in [None, Some("/mnt/logs"), Some("s3://bank/logs")] {
-            let text = with_storage(&render_config(&"5".repeat(32), 1, "10.1.2.3"), "/srv/\"fen\"", archive);
+            let text =
+                fill_storage_paths(&render_config(&"5".repeat(32), 1, "10.1.2.3"), "/srv/\"fen\"", archive);
             std::fs::write(&file, text).unwrap();
             let config = Config::read(&file).unwrap();
             assert_eq!(config.data, Path::new("/srv/\"fen\""));

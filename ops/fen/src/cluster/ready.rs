@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &ReadinessArguments, json: bool) -> Result<Exit, Fa
     let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
     let address = config.watch_address.ok_or_else(|| {
         Failure::usage("the configuration has no watch_address")
-            .help("add watch_address = \"127.0.0.1:7201\" and restart the node")
+            .with_help("add watch_address = \"127.0.0.1:7201\" and restart the node")
     })?;
     let path = if arguments.live { "/healthz" } else { "/readyz" };
     let (is_ready, reasons) = http_get(address, path)

@@ -2,7 +2,7 @@
 
 use super::WatchArguments;
 use super::membership_change::apply_change;
-use crate::connect::{block_on, failure};
+use crate::connect::{block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use clap::Args;
 use fen_api::wire::{self, RebalanceAction};
@@ -33,7 +33,7 @@ pub(super) struct RebalanceArguments {
 pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<(), Failure> {
     let WatchArguments { reach, detach } = &options.watch;
     if options.dry_run {
-        let plan = block_on(async { reach.client()?.rebalance_plan().await.map_err(failure) })?;
+        let plan = block_on(async { reach.create_client()?.rebalance_plan().await.map_err(client_failure) })?;
         return print_stdout(&if json { plan_json(&plan) } else { plan_text(&plan) });
     }
     let (action, message) = match (options.pause, options.resume) {
@@ -44,7 +44,7 @@ pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<(), Failur
             return apply_change(reach, *detach, json, "the balancer's run has ended", change);
         }
     };
-    block_on(async { reach.client()?.rebalance(action).await.map_err(failure) })?;
+    block_on(async { reach.create_client()?.rebalance(action).await.map_err(client_failure) })?;
     let result = json!({"kept": true, "done": true, "automatic": options.resume});
     print_stdout(&if json { format!("{result}\n") } else { message.to_owned() })
 }

@@ -2,7 +2,7 @@
 
 use super::Config;
 use super::backup::{KeyArguments, backup_error};
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use crate::print::{count, currency, unsigned_money};
 use clap::Args;
@@ -55,7 +55,7 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
     let backup_dir = options.keys.backup_dir(&options.folder)?;
     let archive = config.archive.as_ref().ok_or_else(|| {
         Failure::rejected("the node has no log archive, so the shard cannot be reconciled with the others")
-            .help("restore the whole cluster from a backup: ops/runbooks/Backup.md")
+            .with_help("restore the whole cluster from a backup: ops/runbooks/Backup.md")
     })?;
     let (until, empty_nodes) = block_on(fetch_log_time_and_empty_nodes(options, &config))?;
     let deadline = Instant::now() + Duration::from_secs(archive.every_seconds) + ARCHIVE_MARGIN;
@@ -77,15 +77,15 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
     };
     let recovered = backup::recover_shard(backup_dir, &request).map_err(backup_error)?;
     print_stdout(&if json {
-        format!("{}\n", to_json(&request, &recovered))
+        format!("{}\n", recovery_report_json(&request, &recovered))
     } else {
-        to_text(&request, &recovered)
+        format_recovery_report(&request, &recovered)
     })?;
     if request.installs {
         return Ok(());
     }
     Err(Failure::rejected("nothing was changed")
-        .help("to recover the shard as reported, repeat the command with --accept-data-loss"))
+        .with_help("to recover the shard as reported, repeat the command with --accept-data-loss"))
 }
 
 /// Returns the cluster's log time, and the running nodes that have nothing of the shard's log.
@@ -93,7 +93,8 @@ async fn fetch_log_time_and_empty_nodes(
     options: &RecoverShardArguments,
     config: &Config,
 ) -> Result<(u64, Vec<u64>), Failure> {
-    let (status, shard) = (options.reach.client()?.status().await.map_err(failure)?, options.shard);
+    let (status, shard) =
+        (options.reach.create_client()?.status().await.map_err(client_failure)?, options.shard);
     if u128::from_str_radix(&status.cluster_id, 16).ok() != u128::from_str_radix(&config.cluster, 16).ok() {
         return Err(Failure::rejected(format!(
             "--endpoint is a node of another cluster, {}",
@@ -102,11 +103,12 @@ async fn fetch_log_time_and_empty_nodes(
     }
     if shard == 0 || status.standby.is_some() {
         return Err(Failure::rejected("only a shard of a primary site can be recovered")
-            .help("restore the cluster or create the standby again: ops/runbooks/LostShard.md"));
+            .with_help("restore the cluster or create the standby again: ops/runbooks/LostShard.md"));
     }
     let (mut until, mut empty_nodes) = (status.log_time, Vec::new());
     for node in &status.nodes {
-        let response = options.reach.probe_client(&node.client_address).map_err(failure)?.status().await;
+        let response =
+            options.reach.probe_client(&node.client_address).map_err(client_failure)?.status().await;
         // A replacement may have a lost node's address.
         let Some(own) = response.ok().filter(|own| own.node == node.id) else { continue };
         if own.node == config.node {
@@ -121,7 +123,7 @@ async fn fetch_log_time_and_empty_nodes(
                 "node {} is running with a replica of shard {shard}",
                 node.id
             ))
-            .help(
+            .with_help(
                 "if the shard has a quorum, it needs no recovery; otherwise see ops/runbooks/LostShard.md",
             ));
         }
@@ -131,7 +133,7 @@ async fn fetch_log_time_and_empty_nodes(
     Ok((until, empty_nodes))
 }
 
-fn kind_of(recovered: &RecoveredTransfer) -> &'static str {
+fn transfer_kind_name(recovered: &RecoveredTransfer) -> &'static str {
     let kinds = [
         (TransferFlags::PENDING, "reservation"),
         (TransferFlags::POST_PENDING_TRANSFER, "post"),
@@ -143,12 +145,12 @@ fn kind_of(recovered: &RecoveredTransfer) -> &'static str {
         .map_or("payment", |(_, kind)| *kind)
 }
 
-fn to_json(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> Value {
+fn recovery_report_json(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> Value {
     let entry = |recovered: &RecoveredTransfer| {
         let transfer = &recovered.transfer;
         json!({
             "id": transfer.id.get().to_string(),
-            "kind": kind_of(recovered),
+            "kind": transfer_kind_name(recovered),
             "direction": if recovered.is_outgoing { "outgoing" } else { "incoming" },
             "debit_account_id": transfer.debit_account_id.get().to_string(),
             "credit_account_id": transfer.credit_account_id.get().to_string(),
@@ -176,7 +178,7 @@ fn to_json(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> Va
     })
 }
 
-fn to_text(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> String {
+fn format_recovery_report(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> String {
     let line = |recovered: &RecoveredTransfer| {
         let (transfer, ledger) = (&recovered.transfer, recovered.transfer.ledger.get());
         let outcome = recovered.suspense.map_or("reconciled".to_owned(), |(account, status)| {
@@ -190,7 +192,7 @@ fn to_text(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> St
             currency(ledger),
             transfer.debit_account_id,
             transfer.credit_account_id,
-            kind_of(recovered)
+            transfer_kind_name(recovered)
         )
     };
     let mut lines: Vec<String> = recovered.transfers.iter().map(line).collect();

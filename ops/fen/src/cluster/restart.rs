@@ -2,7 +2,7 @@
 //! or changing settings that are read at startup.
 
 use super::status;
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::wire;
@@ -39,7 +39,7 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
 async fn wait_until_healthy(connection: &ClusterArgs, timeout: Duration) -> Result<ClusterStatus, Failure> {
     let started = Instant::now();
     loop {
-        let reason = match status::fetch(connection).await {
+        let reason = match status::fetch_cluster_status(connection).await {
             Ok(overview) => match restart_blocker(&overview) {
                 None => return Ok(overview),
                 Some(reason) => reason,
@@ -48,7 +48,7 @@ async fn wait_until_healthy(connection: &ClusterArgs, timeout: Duration) -> Resu
         };
         if started.elapsed() >= timeout {
             return Err(Failure::rejected(format!("rolling restart stopped: {reason}"))
-                .help("`fen cluster status` shows what to do; then rerun the command"));
+                .with_help("`fen cluster status` shows what to do; then rerun the command"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -64,12 +64,12 @@ async fn restart_one(
     node: &wire::Node,
     before: &ClusterStatus,
 ) -> Result<ClusterStatus, Failure> {
-    let node_client = connection.probe_client(&node.client_address).map_err(failure)?;
+    let node_client = connection.probe_client(&node.client_address).map_err(client_failure)?;
     if before.reply.nodes.len() > 1 {
-        let node_status = node_client.status().await.map_err(failure)?;
-        connection.client()?.drain(&node_status).await.map_err(failure)?;
+        let node_status = node_client.status().await.map_err(client_failure)?;
+        connection.create_client()?.drain(&node_status).await.map_err(client_failure)?;
     }
-    node_client.restart(node.id).await.map_err(failure)?;
+    node_client.restart(node.id).await.map_err(client_failure)?;
     let started = Instant::now();
     loop {
         let overview = wait_until_healthy(connection, NODE_RESTART_TIMEOUT).await?;
@@ -78,14 +78,14 @@ async fn restart_one(
         }
         if started.elapsed() >= NODE_RESTART_TIMEOUT {
             return Err(Failure::unreachable(format!("node {} did not restart", node.id))
-                .help("see its log: journalctl -u fen"));
+                .with_help("see its log: journalctl -u fen"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Restarts all nodes, or only the given one.
-pub(super) fn restart(connection: &ClusterArgs, only: Option<u64>, json: bool) -> Result<(), Failure> {
+pub(super) fn restart_nodes(connection: &ClusterArgs, only: Option<u64>, json: bool) -> Result<(), Failure> {
     block_on(async {
         let mut overview = wait_until_healthy(connection, Duration::ZERO).await?;
         let nodes = overview.reply.nodes.clone();

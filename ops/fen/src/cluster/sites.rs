@@ -9,7 +9,7 @@ pub(super) mod switchover;
 use super::Config;
 use super::backup::{KeyArguments, backup_error};
 use crate::confirm;
-use crate::connect::{ClusterArgs, failure};
+use crate::connect::{ClusterArgs, client_failure};
 use crate::exit::{Failure, print_stdout};
 use crate::progress;
 use clap::Args;
@@ -71,8 +71,8 @@ impl StandbySiteConfig {
         let dir = std::path::absolute(file).map_err(|error| invalid(error.to_string()))?;
         let dir = dir.parent().unwrap_or(Path::new("/"));
         Ok(Self {
-            backup: fen_objects::resolve(dir, &site.backup),
-            archive: fen_objects::resolve(dir, &site.archive),
+            backup: fen_objects::resolve_location(dir, &site.backup),
+            archive: fen_objects::resolve_location(dir, &site.archive),
             nodes: site.nodes.iter().map(|node| dir.join(node)).collect(),
             site: site.site,
         })
@@ -80,7 +80,7 @@ impl StandbySiteConfig {
 }
 
 /// Runs `fen cluster follow`.
-pub(super) fn follow(options: &FollowArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn restore_standby_site(options: &FollowArguments, json: bool) -> Result<(), Failure> {
     let site = StandbySiteConfig::read(&options.file)?;
     let configs = site.nodes.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
@@ -125,7 +125,7 @@ fn confirm_by_typing(given: Option<&str>, expected: &str, prompt: &str) -> Resul
 
 /// A site's status, with the standby's errors as its directory's leader reports them. Other nodes do not know them.
 async fn status_from_leader(connection: &ClusterArgs, client: &Client) -> Result<wire::StatusReply, Failure> {
-    let mut status = client.status().await.map_err(failure)?;
+    let mut status = client.status().await.map_err(client_failure)?;
     let leader = status.groups.iter().find(|group| group.group == 0).map(|group| group.leader);
     let leader = status.nodes.iter().find(|node| Some(node.id) == leader && node.id != status.node);
     if let Some(leader) = leader.filter(|_| status.standby.is_some())
@@ -139,13 +139,13 @@ async fn status_from_leader(connection: &ClusterArgs, client: &Client) -> Result
 
 /// Distinguishes a persistent problem from a transient one, such as an archive file that is still being copied.
 #[derive(Default)]
-struct Debounce {
+struct ProblemDebouncer {
     since: Option<Instant>,
 }
 
-impl Debounce {
+impl ProblemDebouncer {
     /// Records an observation. Returns whether the problem has been present without interruption for [`PROBLEM_DEBOUNCE_PERIOD`].
-    fn persists(&mut self, is_present: bool) -> bool {
+    fn update_and_check_persistent(&mut self, is_present: bool) -> bool {
         self.since = is_present.then(|| self.since.unwrap_or_else(Instant::now));
         self.since.is_some_and(|since| since.elapsed() > PROBLEM_DEBOUNCE_PERIOD)
     }

@@ -2,7 +2,7 @@
 
 use super::membership_change::{apply_change, print_change_in_progress, print_done, wait_for_plan};
 use super::{AddShardArguments, WatchArguments};
-use crate::connect::{block_on, failure};
+use crate::connect::{block_on, client_failure};
 use crate::exit::Failure;
 use clap::Args;
 use fen_api::Client;
@@ -21,10 +21,10 @@ pub(super) struct CancelSplitArguments {
 
 pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), Failure> {
     block_on(async {
-        let client = options.watch.reach.client()?;
-        let status = client.status().await.map_err(failure)?;
+        let client = options.watch.reach.create_client()?;
+        let status = client.status().await.map_err(client_failure)?;
         let next = status.shards_last + 1;
-        client.add_shard(next, options.nodes.clone(), options.from).await.map_err(failure)?;
+        client.add_shard(next, options.nodes.clone(), options.from).await.map_err(client_failure)?;
         if options.watch.detach {
             return print_change_in_progress(json);
         }
@@ -43,9 +43,9 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
     })
 }
 
-pub(super) fn cancel(options: &CancelSplitArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn cancel_split(options: &CancelSplitArguments, json: bool) -> Result<(), Failure> {
     let WatchArguments { reach, detach } = &options.watch;
-    let status = block_on(async { reach.client()?.status().await.map_err(failure) })?;
+    let status = block_on(async { reach.create_client()?.status().await.map_err(client_failure) })?;
     let split = status.split.ok_or_else(|| Failure::rejected("no split is in progress"))?;
     let message = format!("the split is cancelled: shard {} keeps all its customers", split.parent);
     apply_change(reach, *detach, json, &message, async |client: &Client| {

@@ -4,7 +4,7 @@
 //! and the rest is still reported.
 
 use super::status_tables;
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
@@ -26,7 +26,11 @@ pub(super) type NodeFindings = BTreeMap<u64, Vec<Finding>>;
 /// Runs `fen cluster status`.
 pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
     let (overview, findings) = block_on(fetch_with_findings(connection))?;
-    print_stdout(&if json { format!("{}\n", to_json(&overview, &findings)) } else { text(&overview) })?;
+    print_stdout(&if json {
+        format!("{}\n", cluster_status_json(&overview, &findings))
+    } else {
+        format_cluster_status(&overview)
+    })?;
     Ok(if overview.is_healthy() { Exit::Done } else { Exit::Rejected })
 }
 
@@ -48,7 +52,10 @@ async fn recheck_health(connection: &ClusterArgs, nodes: &[wire::Node], healths:
 
 /// Treats a failed health request as a problem, unless the node runs an earlier release that does not support
 /// the request.
-fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Option<wire::HealthReply> {
+fn interpret_health_reply(
+    node: u64,
+    result: Result<wire::HealthReply, ClientError>,
+) -> Option<wire::HealthReply> {
     match result {
         Ok(health) => Some(health),
         Err(ClientError::Refused(_)) => None,
@@ -61,16 +68,16 @@ fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Optio
 }
 
 /// Queries one node, and then all other nodes that it lists.
-pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
+pub(super) async fn fetch_cluster_status(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
     Ok(fetch_with_findings(connection).await?.0)
 }
 
-/// Like [`fetch`], and also returns the codes of what the health checks found.
+/// Like [`fetch_cluster_status`], and also returns the codes of what the health checks found.
 pub(super) async fn fetch_with_findings(
     connection: &ClusterArgs,
 ) -> Result<(ClusterStatus, NodeFindings), Failure> {
-    let mut client = connection.client()?;
-    let mut reply = client.status().await.map_err(failure)?;
+    let mut client = connection.create_client()?;
+    let mut reply = client.status().await.map_err(client_failure)?;
     if reply.nodes.is_empty() {
         // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
         // rejecting this node.
@@ -81,7 +88,7 @@ pub(super) async fn fetch_with_findings(
         );
         let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
-            let healths = health_of(reply.node, client.health().await).into_iter().collect();
+            let healths = interpret_health_reply(reply.node, client.health().await).into_iter().collect();
             return Ok((ClusterStatus { reply, healths, ..ClusterStatus::default() }, NodeFindings::new()));
         };
         (client, reply) = (other, response);
@@ -95,7 +102,7 @@ pub(super) async fn fetch_with_findings(
                 findings = found;
                 health
             });
-            Ok((status?, health_of(node.id, health)))
+            Ok((status?, interpret_health_reply(node.id, health)))
         };
         let response: Result<NodeStatusResponse, String> =
             response.await.map_err(|error: ClientError| error.to_string());
@@ -141,7 +148,7 @@ fn payment_summary(overview: &ClusterStatus) -> String {
 }
 
 /// Formats the status as human-readable text.
-pub(super) fn text(overview: &ClusterStatus) -> String {
+pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
     let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
     let problems = overview.problems();
     if overview.reply.nodes.is_empty() && problems.is_empty() {
@@ -218,7 +225,7 @@ pub(super) fn group_json(group: &wire::GroupStatus) -> Value {
 }
 
 /// Returns the status as JSON.
-pub(super) fn to_json(overview: &ClusterStatus, findings: &NodeFindings) -> Value {
+pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeFindings) -> Value {
     let nodes = overview.reply.nodes.iter().map(|node| {
         let info = overview.releases.iter().find(|info| info.node == node.id);
         let error = overview.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id).map(|(_, error)| error);
@@ -271,7 +278,7 @@ mod tests {
             let split = Some(wire::SplitStatus { shard: 2, parent: 1, blocks_customers });
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
             let groups = vec![wire::GroupStatus { group: 1, leader: 1, ..Default::default() }];
-            text(&ClusterStatus { reply, groups, ..ClusterStatus::default() })
+            format_cluster_status(&ClusterStatus { reply, groups, ..ClusterStatus::default() })
                 .lines()
                 .next()
                 .unwrap()

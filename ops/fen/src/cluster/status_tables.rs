@@ -1,6 +1,6 @@
 //! The tables of `fen cluster status`: one row for each Raft group, and one for each node.
 
-use crate::print::{Column, count, table};
+use crate::print::{Column, count, render_table};
 use fen_api::cluster_status::{ClusterStatus, name};
 use fen_api::wire;
 
@@ -77,7 +77,7 @@ pub(super) fn format_group_table(status: &ClusterStatus) -> String {
             format_replica_lag(group),
         ]
     });
-    table(&columns, rows)
+    render_table(&columns, rows)
 }
 
 /// Formats the table of nodes.
@@ -119,14 +119,14 @@ pub(super) fn format_node_table(status: &ClusterStatus) -> String {
             node.peer_address.clone(),
         ]
     });
-    table(&columns, rows)
+    render_table(&columns, rows)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn rows(table: &str) -> Vec<String> {
+    fn normalized_table_rows(table: &str) -> Vec<String> {
         table.lines().skip(1).map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
     }
 
@@ -162,7 +162,10 @@ mod tests {
             "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 - -",
             "shard 3 no leader 3/3 STALLED voters [1, 2, 5] 2 0 2048 - -",
         ];
-        assert_eq!(rows(&format_group_table(&status)), expected);
-        assert_eq!(rows(&super::format_node_table(&status)), ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]);
+        assert_eq!(normalized_table_rows(&format_group_table(&status)), expected);
+        assert_eq!(
+            normalized_table_rows(&super::format_node_table(&status)),
+            ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]
+        );
     }
 }

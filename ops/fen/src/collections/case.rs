@@ -114,7 +114,7 @@ fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> Stri
         ),
     ];
     let rows = rows.into_iter().filter(|(_, value)| !value.is_empty());
-    print::table(
+    print::render_table(
         &[Column::Text(""), Column::Text("")],
         rows.map(|(name, value)| vec![name.to_owned(), value]),
     )
@@ -131,7 +131,7 @@ fn promise_line(ledger: u32, promise: &PaymentPromise) -> String {
 }
 
 /// Runs `fen collections show`.
-pub(super) fn show(arguments: &ShowCaseArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = existing_case(books.as_ref(), arguments.loan)?;
     let details = borrower_details(customer::customer_file_of_ledger(&arguments.books)?.as_ref(), &case)?;
@@ -149,7 +149,7 @@ pub(super) fn show(arguments: &ShowCaseArguments, json: bool) -> Result<Exit, Fa
 }
 
 /// Runs `fen collections assign`.
-pub(super) fn assign(arguments: &AssignCaseArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn assign_cases(arguments: &AssignCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let cases = arguments.loans.iter().map(|loan| existing_case(books.as_ref(), *loan));
     let (officer, branch) = (arguments.officer.as_deref(), arguments.branch.as_deref());
@@ -163,7 +163,7 @@ pub(super) fn assign(arguments: &AssignCaseArguments, json: bool) -> Result<Exit
 }
 
 /// Runs `fen collections note`.
-pub(super) fn note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = existing_case(books.as_ref(), arguments.loan)?;
     let today = books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
@@ -177,8 +177,9 @@ pub(super) fn note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Fa
     if let Some((field, reason)) = note.validation_error() {
         return Err(input::field_error(field, reason).into());
     }
-    let change = (collections::customer_of(&case), CustomerDetails::default().with_contact_note(&note));
-    let missing = customer::customer_file_of_ledger(&arguments.books)?.change(vec![change])?;
+    let change =
+        (collections::borrower_customer_number(&case), CustomerDetails::default().with_contact_note(&note));
+    let missing = customer::customer_file_of_ledger(&arguments.books)?.upsert_customers(vec![change])?;
     let document = json!({"id": note.id.to_string(), "missing": missing});
     let message = || translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
     print_stdout(&format_report(&document, json, message)?)?;
@@ -186,7 +187,7 @@ pub(super) fn note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Fa
 }
 
 /// Runs `fen collections promise`.
-pub(super) fn promise(arguments: &PaymentPromiseArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn add_payment_promise(arguments: &PaymentPromiseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = existing_case(books.as_ref(), arguments.loan)?;
     let (id, minor) =

@@ -90,8 +90,8 @@ struct OverdueSelection {
 }
 
 impl OverdueSelection {
-    fn query(&self, limit: u32, after: Option<ListCursor>) -> WorkListQuery {
-        let (filter, days_min) = (self.selection.filter(), self.days_min.unwrap_or_default());
+    fn to_work_list_query(&self, limit: u32, after: Option<ListCursor>) -> WorkListQuery {
+        let (filter, days_min) = (self.selection.to_loan_filter(), self.days_min.unwrap_or_default());
         WorkListQuery { filter, days_min, days_max: self.days_max, limit, after, ..WorkListQuery::default() }
     }
 }
@@ -114,27 +114,31 @@ fn parse_currency(code: &str) -> Result<u32, String> {
 }
 
 /// Runs `fen collections list`.
-pub(super) fn list(arguments: &WorkListArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn list_overdue_loans(arguments: &WorkListArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let minimum = arguments.amount_min.as_deref().map(|text| order::parse_amount(text, arguments.currency));
     let query = WorkListQuery {
         amount_min: u64::try_from(minimum.transpose()?.unwrap_or_default()).unwrap_or(u64::MAX),
         sort: if arguments.by_amount { WorkListSortOrder::Amount } else { WorkListSortOrder::DaysPastDue },
-        ..arguments.overdue.query(arguments.page.limit, arguments.page.after)
+        ..arguments.overdue.to_work_list_query(arguments.page.limit, arguments.page.after)
     };
     print_page(&collections::overdue_loans(books.as_ref(), query)?, &arguments.books, json)
 }
 
 /// Runs `fen collections due`.
-pub(super) fn due(arguments: &DueSoonArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn list_loans_due_soon(arguments: &DueSoonArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let PageArguments { limit, after } = arguments.page;
-    let query =
-        LoansDueSoonQuery { filter: arguments.selection.filter(), days: arguments.days, limit, after };
+    let query = LoansDueSoonQuery {
+        filter: arguments.selection.to_loan_filter(),
+        days: arguments.days,
+        limit,
+        after,
+    };
     print_page(&collections::loans_due_soon(books.as_ref(), query)?, &arguments.books, json)
 }
 
-fn row(case: &CollectionCase, details: &CustomerDetails) -> Vec<String> {
+fn format_case_row(case: &CollectionCase, details: &CustomerDetails) -> Vec<String> {
     let next_due =
         case.next_due_on.map(|day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)));
     let promise = case
@@ -177,7 +181,8 @@ fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Ex
         ];
         let mut text = translate_line!("cli-collections-page", shown = page.loans.len(), total = page.total);
         if !page.loans.is_empty() {
-            text += &print::table(&columns, cases().map(|(case, details)| row(case, details)));
+            text +=
+                &print::render_table(&columns, cases().map(|(case, details)| format_case_row(case, details)));
         }
         if let Some(cursor) = &page.next {
             text += &translate_line!("cli-collections-next-page", cursor);
@@ -188,26 +193,32 @@ fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Ex
 }
 
 impl RemindArguments {
-    fn page(&self, books: &dyn Connection, after: Option<ListCursor>) -> Result<WorkList, Failure> {
+    fn fetch_loan_page(
+        &self,
+        books: &dyn Connection,
+        after: Option<ListCursor>,
+    ) -> Result<WorkList, Failure> {
         Ok(match self.due_within {
             Some(days) => {
-                let filter = self.overdue.selection.filter();
+                let filter = self.overdue.selection.to_loan_filter();
                 collections::loans_due_soon(
                     books,
                     LoansDueSoonQuery { filter, days, limit: PAGE_LOANS_MAX, after },
                 )?
             }
-            None => collections::overdue_loans(books, self.overdue.query(PAGE_LOANS_MAX, after))?,
+            None => {
+                collections::overdue_loans(books, self.overdue.to_work_list_query(PAGE_LOANS_MAX, after))?
+            }
         })
     }
 }
 
 /// Runs `fen collections remind`.
-pub(super) fn remind(arguments: &RemindArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run_reminders(arguments: &RemindArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.documents.books.open()?;
     let (mut loans, mut reminded, mut after) = (Vec::new(), 0_usize, None);
     loop {
-        let page = arguments.page(books.as_ref(), after)?;
+        let page = arguments.fetch_loan_page(books.as_ref(), after)?;
         for (case, outcome) in
             page.loans.iter().zip(collections::record_reminders(books.as_ref(), &page.loans)?)
         {

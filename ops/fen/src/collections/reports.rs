@@ -42,12 +42,12 @@ fn group_by_parser() -> impl TypedValueParser<Value = GroupBy> {
 }
 
 impl BreakdownArguments {
-    fn query(&self, months: u32) -> PortfolioQuery {
-        PortfolioQuery { filter: self.selection.filter(), by: self.by, as_of: self.as_of, months }
+    fn to_portfolio_query(&self, months: u32) -> PortfolioQuery {
+        PortfolioQuery { filter: self.selection.to_loan_filter(), by: self.by, as_of: self.as_of, months }
     }
 
     /// Returns the first cell of a row: its group and currency.
-    fn group(&self, ledger: u32, group: &str) -> String {
+    fn format_group_label(&self, ledger: u32, group: &str) -> String {
         let is_unassigned = group.is_empty() && self.by != GroupBy::Total;
         let group = if is_unassigned { text!("cli-collections-unassigned") } else { group };
         format!("{group} {}", print::currency(ledger)).trim_start().to_owned()
@@ -62,15 +62,21 @@ fn format_percent(percent: Option<&String>) -> String {
     percent.map_or_else(|| "-".to_owned(), |percent| format!("{percent} %"))
 }
 
-fn table(columns: &[Column], rows: Vec<Vec<String>>) -> String {
-    if rows.is_empty() { translate_line!("cli-collections-no-figures") } else { print::table(columns, rows) }
+fn render_report_table(columns: &[Column], rows: Vec<Vec<String>>) -> String {
+    if rows.is_empty() {
+        translate_line!("cli-collections-no-figures")
+    } else {
+        print::render_table(columns, rows)
+    }
 }
 
 /// Runs `fen collections quality`.
 pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Result<Exit, Failure> {
     let breakdown = &arguments.breakdown;
-    let report =
-        collections::portfolio_quality(breakdown.books.open()?.as_ref(), breakdown.query(arguments.months))?;
+    let report = collections::portfolio_quality(
+        breakdown.books.open()?.as_ref(),
+        breakdown.to_portfolio_query(arguments.months),
+    )?;
     let columns = [
         Column::Text(""),
         Column::Text(text!("cli-collections-month-end")),
@@ -87,7 +93,7 @@ pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Res
     ];
     let row = |row: &QualityRow| {
         vec![
-            breakdown.group(row.ledger, &row.group),
+            breakdown.format_group_label(row.ledger, &row.group),
             format_month_end(row.month_end),
             row.loans.to_string(),
             print::money(row.ledger, row.principal.0),
@@ -101,15 +107,19 @@ pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Res
             print::money(row.ledger, row.written_off.0),
         ]
     };
-    print_stdout(&format_report(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
+    print_stdout(&format_report(&report, json, || {
+        render_report_table(&columns, report.rows.iter().map(row).collect())
+    })?)?;
     Ok(Exit::Done)
 }
 
 /// Runs `fen collections roll-rates`.
 pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit, Failure> {
     let breakdown = &arguments.breakdown;
-    let report =
-        collections::roll_rates(breakdown.books.open()?.as_ref(), breakdown.query(arguments.months))?;
+    let report = collections::roll_rates(
+        breakdown.books.open()?.as_ref(),
+        breakdown.to_portfolio_query(arguments.months),
+    )?;
     let columns = [
         Column::Text(""),
         Column::Text(text!("cli-collections-month-end")),
@@ -121,7 +131,7 @@ pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit
     ];
     let row = |row: &RollRow| {
         vec![
-            breakdown.group(row.ledger, &row.group),
+            breakdown.format_group_label(row.ledger, &row.group),
             format_month_end(row.month_end),
             i18n::display_name(&row.from),
             i18n::display_name(&row.to),
@@ -130,13 +140,16 @@ pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit
             format_percent(row.percent.as_ref()),
         ]
     };
-    print_stdout(&format_report(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
+    print_stdout(&format_report(&report, json, || {
+        render_report_table(&columns, report.rows.iter().map(row).collect())
+    })?)?;
     Ok(Exit::Done)
 }
 
 /// Runs `fen collections vintages`.
-pub(super) fn vintages(breakdown: &BreakdownArguments, json: bool) -> Result<Exit, Failure> {
-    let report = collections::vintage_curves(breakdown.books.open()?.as_ref(), breakdown.query(0))?;
+pub(super) fn show_vintage_curves(breakdown: &BreakdownArguments, json: bool) -> Result<Exit, Failure> {
+    let report =
+        collections::vintage_curves(breakdown.books.open()?.as_ref(), breakdown.to_portfolio_query(0))?;
     let columns = [
         Column::Text(""),
         Column::Text(text!("cli-collections-vintage")),
@@ -149,7 +162,7 @@ pub(super) fn vintages(breakdown: &BreakdownArguments, json: bool) -> Result<Exi
     ];
     let row = |point: &VintagePoint| {
         vec![
-            breakdown.group(point.ledger, &point.group),
+            breakdown.format_group_label(point.ledger, &point.group),
             point.vintage.clone(),
             point.months_on_book.to_string(),
             print::money(point.ledger, point.disbursed.0),
@@ -159,6 +172,8 @@ pub(super) fn vintages(breakdown: &BreakdownArguments, json: bool) -> Result<Exi
             format_percent(point.bad_90_percent.as_ref()),
         ]
     };
-    print_stdout(&format_report(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
+    print_stdout(&format_report(&report, json, || {
+        render_report_table(&columns, report.rows.iter().map(row).collect())
+    })?)?;
     Ok(Exit::Done)
 }

@@ -8,7 +8,7 @@ use clap::Args;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::{CollectionCase, LoanFilter};
 use fen_json::responses::MinorUnits;
-use fen_workflows::collections::customer_of;
+use fen_workflows::collections::borrower_customer_number;
 use serde_json::{Value, json};
 
 /// The loans to consider.
@@ -26,7 +26,7 @@ pub(super) struct LoanSelection {
 }
 
 impl LoanSelection {
-    pub(super) fn filter(&self) -> LoanFilter {
+    pub(super) fn to_loan_filter(&self) -> LoanFilter {
         LoanFilter {
             product_ids: (!self.product.is_empty()).then(|| self.product.clone()),
             officer: self.officer.clone(),
@@ -40,7 +40,7 @@ pub(super) fn borrower_details(
     file: &dyn CustomerFile,
     case: &CollectionCase,
 ) -> Result<CustomerDetails, Failure> {
-    Ok(file.details(customer_of(case))?.unwrap_or_default())
+    Ok(file.lookup_details(borrower_customer_number(case))?.unwrap_or_default())
 }
 
 /// Returns a case as JSON, with the borrower's contact details.

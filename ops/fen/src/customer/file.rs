@@ -86,7 +86,7 @@ pub(super) struct FindCustomerArguments {
 }
 
 /// Runs the [`FindCustomerArguments`] command.
-pub(super) fn find(options: &FindCustomerArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn find_customers(options: &FindCustomerArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
     let CustomerMatches { found, missing_shards } =
         open_customer_file(&options.books)?.search(&options.text.join(" "), options.limit)?;
@@ -113,7 +113,7 @@ pub(super) fn find(options: &FindCustomerArguments, json: bool) -> Result<Exit, 
             let texts = fields.iter().map(|field| found.details.get(*field).to_owned());
             std::iter::once(found.customer.to_string()).chain(texts).collect()
         });
-        print_stdout(&print::table(&columns, rows))?;
+        print_stdout(&print::render_table(&columns, rows))?;
     }
     if !missing_shards.is_empty() {
         let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
@@ -156,7 +156,7 @@ fn store_rows(
     let mut named: HashSet<u64> = with_name.map(|row| row.customer).collect();
     let others: Vec<u64> =
         rows.iter().map(|row| row.customer).filter(|number| !named.contains(number)).collect();
-    named.extend(file.names(&others)?.into_keys());
+    named.extend(file.lookup_names(&others)?.into_keys());
     let mut changes = Vec::new();
     for ImportedRow { line, customer, details } in rows {
         if named.contains(&customer) {
@@ -166,11 +166,11 @@ fn store_rows(
         }
     }
     let count = changes.len() as u64;
-    Ok((count, if changes.is_empty() { Vec::new() } else { file.change(changes)? }))
+    Ok((count, if changes.is_empty() { Vec::new() } else { file.upsert_customers(changes)? }))
 }
 
 /// Runs the [`ImportCustomersArguments`] command.
-pub(super) fn import(options: &ImportCustomersArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open_or_create()?;
     let file = open_customer_file(&options.books)?;
     let invalid_input =
@@ -205,7 +205,7 @@ pub(super) fn import(options: &ImportCustomersArguments, json: bool) -> Result<E
             let (count, lagging) = store_rows(file.as_ref(), std::mem::take(&mut batch), &mut reject)
                 .map_err(|error| {
                     Failure::from(error)
-                        .help(translate!("cli-customer-customers-were-imported-before-error", imported))
+                        .with_help(translate!("cli-customer-customers-were-imported-before-error", imported))
                 })?;
             imported += count;
             lagging_nodes = lagging;
@@ -263,17 +263,17 @@ pub(super) struct EraseCustomerArguments {
 }
 
 /// Runs the [`EraseCustomerArguments`] command.
-pub(super) fn erase(options: &EraseCustomerArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -> Result<Exit, Failure> {
     let bank =
-        LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.directory());
+        LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.data_directory());
     let (connection, number) = (&bank.books, customer::customer_number(options.customer));
     match customer::first_unsettled_obligation(
         connection.as_ref(),
-        &customer::accounts(connection.as_ref(), number)?,
+        &customer::customer_accounts(connection.as_ref(), number)?,
     )? {
         None => {}
         Some(item) => {
-            return Err(unsettled_failure(&item).help(text!("cli-customer-settle-it-first")));
+            return Err(unsettled_failure(&item).with_help(text!("cli-customer-settle-it-first")));
         }
     }
     if confirm::is_interactive()
@@ -288,8 +288,8 @@ pub(super) fn erase(options: &EraseCustomerArguments, json: bool) -> Result<Exit
     report_lagging_nodes(&file.erase(number)?);
     let failure =
         |path: &Path, error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));
-    for outbox in
-        SentStatements::registered(bank.directory()).map_err(|error| failure(bank.directory(), error))?
+    for outbox in SentStatements::registered_directories(bank.directory())
+        .map_err(|error| failure(bank.directory(), error))?
     {
         outbox.remove_erased(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
     }
@@ -352,7 +352,7 @@ pub(super) struct CustomerBackupArguments {
 }
 
 /// Runs the [`CustomerBackupArguments`] command.
-pub(super) fn backup(options: &CustomerBackupArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn back_up_customer_file(options: &CustomerBackupArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
     let summary =
         back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
@@ -425,7 +425,7 @@ pub(super) struct DetailOptions {
 
 impl DetailOptions {
     /// Returns the specified details, or `None` if there are none.
-    pub(super) fn specified(&self) -> Option<CustomerDetails> {
+    pub(super) fn specified_details(&self) -> Option<CustomerDetails> {
         let texts = [
             &self.name,
             &self.other_name,

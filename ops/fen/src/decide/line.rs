@@ -1,21 +1,23 @@
 //! The `decide` op of `fen exec`: makes a decision as `fen decide` does and records it in the session's
 //! ledger.
 
-use super::{LineDecider, now};
+use super::{LineDecider, now_unix_seconds};
 use crate::exit::Failure;
 use fen_connection::Connection;
-use fen_credit::{FeatureReader, Scratch};
+use fen_credit::{FeatureReader, ScorerScratch};
 use fen_json::{FieldError, FieldPath, Json, id, parse_string, require_field};
-use fen_workflows::credit::case::{Field, LineErrors, ParseContext, from_fields};
+use fen_workflows::credit::case::{JsonField, LineErrors, ParseContext, from_fields};
 use std::collections::BTreeMap;
 
-const OP: &str = "decide";
+const DECIDE_OPERATION: &str = "decide";
 /// The fields of a line that are not part of the case.
 const NON_CASE_FIELDS: [&str; 3] = ["op", "policy", "disburse"];
 
 /// Returns whether a line requests a decision.
-pub(crate) fn is_decision(fields: &[Field]) -> bool {
-    fields.iter().any(|(name, value)| name == "op" && matches!(value, Json::Text(op) if op == OP))
+pub(crate) fn is_decision(fields: &[JsonField]) -> bool {
+    fields
+        .iter()
+        .any(|(name, value)| name == "op" && matches!(value, Json::Text(op) if op == DECIDE_OPERATION))
 }
 
 /// A previously loaded policy, with the feature order of its last case.
@@ -28,7 +30,7 @@ struct LoadedPolicy<'b> {
 #[derive(Default)]
 pub(crate) struct PolicyCache<'b> {
     loaded: BTreeMap<(String, Option<u128>), LoadedPolicy<'b>>,
-    scratch: Scratch,
+    scratch: ScorerScratch,
 }
 
 impl<'b> PolicyCache<'b> {
@@ -36,7 +38,7 @@ impl<'b> PolicyCache<'b> {
     pub(crate) fn decide_line(
         &mut self,
         books: &'b dyn Connection,
-        mut fields: Vec<Field>,
+        mut fields: Vec<JsonField>,
     ) -> Result<Result<String, FieldError>, Failure> {
         let loaded = match parse_policy_key(&fields).and_then(|policy_key| self.open(books, policy_key)) {
             Ok(loaded) => loaded,
@@ -47,7 +49,7 @@ impl<'b> PolicyCache<'b> {
             self.loaded.get_mut(&loaded).expect("the policy was just loaded");
         let decider = line_decider.credit.decider();
         let mut reader = FeatureReader::with_order(decider.schema(), std::mem::take(feature_order));
-        let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now() };
+        let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now_unix_seconds() };
         let case = from_fields(&fields, 0, &mut reader, &case_context);
         *feature_order = reader.into_order();
         let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
@@ -60,7 +62,7 @@ impl<'b> PolicyCache<'b> {
         };
         Ok(match outcome {
             Ok((output_text, _is_done)) => {
-                Ok(format!("{{\"op\":\"{OP}\",\"results\":[{}]}}", output_text.trim_end()))
+                Ok(format!("{{\"op\":\"{DECIDE_OPERATION}\",\"results\":[{}]}}", output_text.trim_end()))
             }
             Err(LineErrors { field, reason, .. }) => Err(FieldError { field, reason }),
         })
@@ -76,7 +78,7 @@ impl<'b> PolicyCache<'b> {
             return Ok(policy_key);
         }
         let invalid =
-            |field: &str, failure: &Failure| FieldPath::Root.field(field).error(failure.to_string());
+            |field: &str, failure: &Failure| FieldPath::Root.field(field).field_error(failure.to_string());
         let (policy, disburse) = &policy_key;
         let line_decider = LineDecider::open(policy.as_ref(), Some(books), *disburse, true);
         let line_decider = line_decider.map_err(|failure| invalid("policy", &failure))?;
@@ -87,7 +89,7 @@ impl<'b> PolicyCache<'b> {
 }
 
 /// Returns the policy that a line specifies and the product under which to disburse.
-fn parse_policy_key(fields: &[Field]) -> Result<(String, Option<u128>), FieldError> {
+fn parse_policy_key(fields: &[JsonField]) -> Result<(String, Option<u128>), FieldError> {
     let line = FieldPath::Root;
     let find = |name: &str| fields.iter().find(|(field, _)| field == name).map(|(_, value)| value);
     let policy = parse_string(require_field(find("policy"), &line, "policy")?, &line.field("policy"))?;

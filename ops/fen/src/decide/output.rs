@@ -3,9 +3,9 @@
 use crate::model::ReasonJson;
 use crate::print;
 use fen_book::agreement::status::AgreementStatus;
-use fen_credit::{Cause, Decider, Decision, PolicyOutcome};
+use fen_credit::{Decider, Decision, OutcomeCause, PolicyOutcome};
 use fen_workflows::credit::case::CreditApplication;
-use fen_workflows::credit::record::{Disbursement, RecordedDecision, is_recorded};
+use fen_workflows::credit::record::{DisbursementResult, RecordedDecision, is_recorded};
 use serde::Serialize;
 use uuid::Uuid;
 
@@ -71,7 +71,7 @@ impl<'a> DecisionJson<'a> {
             limit: decision.limit.map(|limit| limit.get().to_string()),
             annual_rate: decision.annual_rate.map(|rate| rate.to_string()),
             periods: decision.periods,
-            reasons: reasons(decision),
+            reasons: reasons_json(decision),
             unseen: &decision.unseen,
             model: decision.model.to_string(),
             features: decision.features.to_string(),
@@ -91,7 +91,7 @@ impl<'a> DecisionJson<'a> {
                 })
                 .collect(),
             recorded: result.recorded.map(AgreementStatus::name),
-            paid_out: result.disbursement.map(|Disbursement { status, loan_id, event_id }| {
+            paid_out: result.disbursement.map(|DisbursementResult { status, loan_id, event_id }| {
                 DisbursementJson {
                     status: status.name(),
                     loan_id: loan_id.to_string(),
@@ -102,7 +102,7 @@ impl<'a> DecisionJson<'a> {
     }
 }
 
-fn reasons<'a>(decision: &'a Decision) -> Vec<ReasonJson<'a>> {
+fn reasons_json<'a>(decision: &'a Decision) -> Vec<ReasonJson<'a>> {
     let views = decision.reasons.iter().map(|reason| ReasonJson {
         feature: reason.feature,
         value: reason.value.clone(),
@@ -134,14 +134,14 @@ pub(super) fn format_decision(
     let rate = decision.annual_rate.map_or(String::new(), |rate| format!(", {rate} % a year"));
     let periods = decision.periods.map_or(String::new(), |periods| format!(", {periods} periods"));
     let cause = match decision.cause {
-        Cause::Score => "",
-        Cause::Stopped => "; automatic decisions are stopped",
-        Cause::Unseen => "; some values were never seen in the model's training",
-        Cause::AboveLimit => "; the requested amount exceeds the band's limit",
-        Cause::AboveAutomatic => "; the requested amount exceeds the automatic approval limit",
-        Cause::Sandbox => "; the model has reached its sandbox approval limit",
+        OutcomeCause::Score => "",
+        OutcomeCause::Stopped => "; automatic decisions are stopped",
+        OutcomeCause::Unseen => "; some values were never seen in the model's training",
+        OutcomeCause::AboveLimit => "; the requested amount exceeds the band's limit",
+        OutcomeCause::AboveAutomatic => "; the requested amount exceeds the automatic approval limit",
+        OutcomeCause::Sandbox => "; the model has reached its sandbox approval limit",
     };
-    let reasons: Vec<String> = reasons(decision).iter().map(ReasonJson::to_text).collect();
+    let reasons: Vec<String> = reasons_json(decision).iter().map(ReasonJson::to_text).collect();
     let reasons =
         if reasons.is_empty() { String::new() } else { format!("  reasons: {}\n", reasons.join(", ")) };
     let not_recorded = result.recorded.filter(|status| !is_recorded(*status));

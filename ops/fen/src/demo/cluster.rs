@@ -1,9 +1,9 @@
 //! The cluster demo: three local nodes. The leader is killed under load, loans are disbursed and repaid, days
 //! are closed, and every replica verifies the ledger.
 
-use super::bank_day::{account, payment};
-use super::heading;
-use crate::connect::{failure, runtime};
+use super::bank_day::{sample_account, sample_transfer};
+use super::format_heading;
+use crate::connect::{client_failure, create_runtime};
 use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::verify::found_in_cluster;
@@ -20,8 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-const BANK: AccountId = AccountId::new(u128::MAX << 64 | 1);
-const PAYEE: AccountId = AccountId::new(9 << 64 | 1);
+const BANK_ACCOUNT: AccountId = AccountId::new(u128::MAX << 64 | 1);
+const PAYEE_ACCOUNT: AccountId = AccountId::new(9 << 64 | 1);
 const PAYER_COUNT: u128 = 4;
 const TRANSFERS_PER_BATCH: u128 = 100;
 /// Number of batches acknowledged before the leader is killed, and again afterwards.
@@ -46,14 +46,14 @@ pub(super) struct ClusterDemo {
     pub(super) lost: u64,
     pub(super) duplicated: u64,
     gap_ms: u128,
-    portfolio: Portfolio,
+    portfolio: LoanPortfolioSummary,
     trial_balance: String,
     pub(super) is_verified: bool,
     pub(super) errors: Vec<String>,
 }
 
 #[derive(Default)]
-struct Portfolio {
+struct LoanPortfolioSummary {
     loans: usize,
     past_due: usize,
     principal: u128,
@@ -82,15 +82,18 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
     let to_failure =
         |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
     let mut cluster = start_nodes(directory, false)?;
-    runtime()?.block_on(async {
+    create_runtime()?.block_on(async {
         cluster.bootstrap(1).await.map_err(|error| to_failure(&error))?;
         let client = cluster.client().map_err(|error| to_failure(&error))?;
-        let opened = [account(BANK, AccountFlags::NONE), account(PAYEE, AccountFlags::NONE)];
-        client.create_accounts(&opened).await.map_err(failure)?;
+        let opened = [
+            sample_account(BANK_ACCOUNT, AccountFlags::NONE),
+            sample_account(PAYEE_ACCOUNT, AccountFlags::NONE),
+        ];
+        client.create_accounts(&opened).await.map_err(client_failure)?;
         let (acknowledged, gap_ms) = kill_the_leader(&mut cluster, &client).await?;
         let (lost, duplicated) = count_lost_and_duplicated(&client, &acknowledged).await?;
         let network = Network::on(tokio::runtime::Handle::current(), client.clone());
-        let lending = tokio::task::spawn_blocking(move || lend(&network));
+        let lending = tokio::task::spawn_blocking(move || disburse_and_collect_loans(&network));
         let portfolio = lending.await.map_err(|error| to_failure(&error))??;
         let started = Instant::now();
         let (audit, digest) = found_in_cluster(&client).await?;
@@ -108,7 +111,7 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
             gap_ms,
             portfolio,
             trial_balance: finding.trial_balance(),
-            is_verified: finding.passed(),
+            is_verified: finding.has_passed(),
             errors: audit.faults.clone(),
         })
     })
@@ -133,10 +136,10 @@ async fn kill_the_leader(
         }
     };
     wait_for(BATCHES_PER_PHASE).await;
-    let status = client.status().await.map_err(failure)?;
+    let status = client.status().await.map_err(client_failure)?;
     let leader = status.groups.iter().find(|group| group.group == 1).map_or(1, |group| group.leader);
-    let index = (0..cluster.size()).find(|index| cluster.node(*index).0 == leader).unwrap_or(0);
-    cluster.kill(index);
+    let index = (0..cluster.node_count()).find(|index| cluster.node_details(*index).0 == leader).unwrap_or(0);
+    cluster.kill_node(index);
     let killed_at = Instant::now();
     let before = acked_batches.load(Ordering::Relaxed);
     wait_for(before + 1).await;
@@ -163,9 +166,10 @@ async fn send_payments(
     let mut acknowledged = Vec::new();
     let mut next = first;
     while !stop.load(Ordering::Relaxed) {
-        let batch: Vec<_> =
-            (next..next + TRANSFERS_PER_BATCH).map(|id| payment(id, BANK, PAYEE, 1)).collect();
-        for outcome in client.create_transfers(&batch).await.map_err(failure)? {
+        let batch: Vec<_> = (next..next + TRANSFERS_PER_BATCH)
+            .map(|id| sample_transfer(id, BANK_ACCOUNT, PAYEE_ACCOUNT, 1))
+            .collect();
+        for outcome in client.create_transfers(&batch).await.map_err(client_failure)? {
             if !matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
                 return Err(Failure::rejected(format!("a payment was rejected: {}", outcome.status)));
             }
@@ -185,16 +189,16 @@ async fn count_lost_and_duplicated(
 ) -> Result<(u64, u64), Failure> {
     let mut lost = 0;
     for chunk in acknowledged.chunks(4_000) {
-        let found = client.lookup_transfers(chunk).await.map_err(failure)?;
+        let found = client.lookup_transfers(chunk).await.map_err(client_failure)?;
         lost += found.iter().filter(|found| found.is_none()).count() as u64;
     }
-    let payee = client.lookup_accounts(&[PAYEE]).await.map_err(failure)?;
+    let payee = client.lookup_accounts(&[PAYEE_ACCOUNT]).await.map_err(client_failure)?;
     let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);
     Ok((lost, paid.abs_diff(acknowledged.len() as u64 - lost)))
 }
 
-fn borrower(number: u128) -> AccountId {
+fn borrower_account_id(number: u128) -> AccountId {
     AccountId::new((1_000 + number) << 64 | 1)
 }
 
@@ -211,10 +215,11 @@ pub(super) fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Re
 
 /// Disburses 200 microloans in one batch and collects them at three day-ends. Every tenth borrower has spent
 /// the whole loan.
-fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
+fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioSummary, Failure> {
     let product = fen_tabular::from_toml(MICROLOAN_PRODUCT_TOML).map_err(Failure::rejected)?;
     expect_done([cluster.put_product(read_product(&product)?)?.status.name()])?;
-    let open = |number| account(borrower(number), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    let open =
+        |number| sample_account(borrower_account_id(number), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     let accounts: Vec<_> = (0..LOAN_COUNT).map(open).collect();
     expect_done(cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()))?;
     let effective_on = business_date(input::parse_date("effective_on", "2026-03-02")?);
@@ -222,11 +227,12 @@ fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
         id: 1 << 100 | number,
         loan_id: 7_000_000 + number,
         effective_on,
-        act: input::disbursement_action(1, borrower(number).get(), 120_000, None, None),
+        act: input::disbursement_action(1, borrower_account_id(number).get(), 120_000, None, None),
     };
     let disbursements: Vec<_> = (0..LOAN_COUNT).map(disburse).collect();
     expect_done(cluster.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()))?;
-    let spend = |number| payment(2 << 100 | number, borrower(number), PAYEE, 120_000);
+    let spend =
+        |number| sample_transfer(2 << 100 | number, borrower_account_id(number), PAYEE_ACCOUNT, 120_000);
     let payments: Vec<_> = (0..LOAN_COUNT).step_by(10).map(spend).collect();
     expect_done(cluster.create_transfers(&payments)?.iter().map(|outcome| outcome.status.name()))?;
     for day in DAY_END_DATES {
@@ -238,7 +244,7 @@ fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
     }
     let loans =
         cluster.run_report(report_query::Loans(disbursements.iter().map(|event| event.loan_id).collect()))?;
-    Ok(loans.iter().flatten().fold(Portfolio::default(), |sum, loan| Portfolio {
+    Ok(loans.iter().flatten().fold(LoanPortfolioSummary::default(), |sum, loan| LoanPortfolioSummary {
         loans: sum.loans + 1,
         past_due: sum.past_due + usize::from(loan.days_past_due > 0),
         principal: sum.principal + loan.balances.principal.0.unsigned_abs(),
@@ -247,8 +253,8 @@ fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
 }
 
 impl ClusterDemo {
-    pub(super) fn text(&self) -> String {
-        let Portfolio { loans, past_due, principal, paid } = &self.portfolio;
+    pub(super) fn to_text(&self) -> String {
+        let LoanPortfolioSummary { loans, past_due, principal, paid } = &self.portfolio;
         let money = |minor: u128| print::unsigned_money(156, minor);
         let verdict_line = if self.is_verified {
             "All three nodes verified the ledger and hold identical copies.".to_owned()
@@ -263,18 +269,18 @@ impl ClusterDemo {
              of 1,200.00 are disbursed in one batch, and three month-ends collect their instalments; \
              every\ntenth borrower has already spent the money.\n\n  loans        {:>10}\n  past \
              due     {:>10}\n  owed         {:>10}\n  repaid       {:>10}\n{}{}{verdict_line}\n",
-            heading("11. Leader failover on three nodes"),
+            format_heading("11. Leader failover on three nodes"),
             self.gap_ms,
             count(self.acknowledged),
             count(self.lost),
             count(self.duplicated),
-            heading("12. Loans on the cluster"),
+            format_heading("12. Loans on the cluster"),
             count(LOAN_COUNT),
             count(*loans as u64),
             count(*past_due as u64),
             money(*principal),
             money(*paid),
-            heading("13. The cluster's trial balance"),
+            format_heading("13. The cluster's trial balance"),
             self.trial_balance,
         )
     }

@@ -1,8 +1,8 @@
 //! Kills a process under load, as a power cut would, then reopens the ledger and checks every acknowledged
 //! transfer against it.
 
-use super::bank_day::{CASH, CNY, account};
-use super::{heading, path_text};
+use super::bank_day::{CASH_ACCOUNT, CNY_LEDGER, sample_account};
+use super::{format_heading, path_text};
 use crate::errors::{ledger_stopped, open};
 use crate::exit::Failure;
 use crate::print::count;
@@ -16,7 +16,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
 /// The payee of the transfers that run during the crash.
-const PAYEE: AccountId = AccountId::new(4 << 64 | 1);
+const PAYEE_ACCOUNT: AccountId = AccountId::new(4 << 64 | 1);
 /// First transfer id of this load. The earlier sections use lower ids.
 const FIRST_ID: u128 = 1_000_000;
 const TRANSFERS_PER_BATCH: u128 = 1_000;
@@ -42,7 +42,7 @@ pub(super) struct CrashReport {
 pub(super) fn crash_and_recover(ledger_dir: &Path) -> Result<CrashReport, Failure> {
     {
         let ledger = open(ledger_dir)?;
-        let payee = account(PAYEE, AccountFlags::NONE);
+        let payee = sample_account(PAYEE_ACCOUNT, AccountFlags::NONE);
         ledger.create_accounts(&[payee]).map_err(|error| ledger_stopped(&error))?;
     }
     let mut child = start(ledger_dir)?;
@@ -89,19 +89,19 @@ fn send_load(child: &mut Child) -> Result<u64, Failure> {
     Ok(acknowledged)
 }
 
-fn ids(batch: u128) -> impl Iterator<Item = u128> {
+fn batch_transfer_ids(batch: u128) -> impl Iterator<Item = u128> {
     let first = FIRST_ID + batch * TRANSFERS_PER_BATCH;
     first..first + TRANSFERS_PER_BATCH
 }
 
 fn transfer_batch_command(batch: u128) -> String {
     let mut text = String::from("{\"op\":\"create_transfers\",\"events\":[");
-    for (index, id) in ids(batch).enumerate() {
+    for (index, id) in batch_transfer_ids(batch).enumerate() {
         let comma = if index > 0 { "," } else { "" };
         write!(
             text,
-            "{comma}{{\"id\":\"{id}\",\"debit_account_id\":\"{CASH}\",\"credit_account_id\":\"{PAYEE}\",\
-             \"amount\":\"1\",\"ledger\":{CNY},\"code\":1}}"
+            "{comma}{{\"id\":\"{id}\",\"debit_account_id\":\"{CASH_ACCOUNT}\",\"credit_account_id\":\"{PAYEE_ACCOUNT}\",\
+             \"amount\":\"1\",\"ledger\":{CNY_LEDGER},\"code\":1}}"
         )
         .expect("writing to a string cannot fail");
     }
@@ -114,7 +114,7 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
     let mut found_counts: BTreeMap<bool, u64> = BTreeMap::new();
     let mut unacknowledged_found = 0;
     for batch in 0..=ACKNOWLEDGED_BATCHES {
-        let ids: Vec<TransferId> = ids(batch).map(TransferId::new).collect();
+        let ids: Vec<TransferId> = batch_transfer_ids(batch).map(TransferId::new).collect();
         let found = ledger.lookup_transfers(&ids).map_err(|error| ledger_stopped(&error))?;
         let found = found.iter().flatten().count() as u64;
         *found_counts.entry(batch < ACKNOWLEDGED_BATCHES).or_default() += found;
@@ -123,7 +123,7 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
         }
     }
     let acknowledged_found = found_counts.get(&true).copied().unwrap_or_default();
-    let payee = ledger.lookup_accounts(&[PAYEE]).map_err(|error| ledger_stopped(&error))?;
+    let payee = ledger.lookup_accounts(&[PAYEE_ACCOUNT]).map_err(|error| ledger_stopped(&error))?;
     let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);
     let unacknowledged = u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default();
@@ -138,7 +138,7 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
 }
 
 impl CrashReport {
-    pub(super) fn describe(&self) -> String {
+    pub(super) fn to_text(&self) -> String {
         let (sent, durable) = self.unacknowledged;
         format!(
             "{}A second process posts batches of {} to this ledger, each acknowledged only once it \
@@ -147,7 +147,7 @@ impl CrashReport {
              {:>10}\n\nOf the in-flight batch, {} of {} were durable; a client retries it and gets \
              `exists` for those.\nThe ledger was open again after {:.0} ms, with {} log entries \
              replayed.\n",
-            heading("9. Crash recovery"),
+            format_heading("9. Crash recovery"),
             count(u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default()),
             count(u64::try_from(ACKNOWLEDGED_BATCHES).unwrap_or_default()),
             count(self.acknowledged),

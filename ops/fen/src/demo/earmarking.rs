@@ -1,13 +1,13 @@
 //! Demonstrates earmarked funds, an assigned receivable and a model-based credit decision, using the same
 //! commands as `fen exec` and `fen decide`.
 
-use super::bank_day::{self, CASH, CNY, payment};
-use super::heading;
+use super::bank_day::{self, CASH_ACCOUNT, CNY_LEDGER, sample_transfer};
+use super::format_heading;
 use crate::decide;
 use crate::exit::Failure;
-use crate::order::{CommandOutcome, change_agreement, require_account, require_success};
+use crate::order::{CommandOutcome, require_account, require_success, submit_account_action};
 use crate::print;
-use crate::receivable::on_receivable;
+use crate::receivable::build_receivable_action;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction};
@@ -22,11 +22,11 @@ use std::sync::Arc;
 const CITY_ACCOUNT: AccountId = AccountId::new(80_001);
 const FUND_ACCOUNT: AccountId = AccountId::new(80_002);
 const STAFF_ACCOUNT: AccountId = AccountId::new(80_003);
-const SHOP: AccountId = AccountId::new(80_004);
-const BUYER: AccountId = AccountId::new(81_001);
+const SHOP_ACCOUNT: AccountId = AccountId::new(80_004);
+const BUYER_ACCOUNT: AccountId = AccountId::new(81_001);
 const SEAT_SUPPLIER_ACCOUNT: AccountId = AccountId::new(81_002);
 const STEELMAKER_ACCOUNT: AccountId = AccountId::new(81_003);
-const RECEIVABLE: u128 = 82_001;
+const RECEIVABLE_ID: u128 = 82_001;
 
 /// The credit policy and its scorecard, from the project's examples.
 const CREDIT_POLICY_FILES: [(&str, &str); 2] = [
@@ -39,10 +39,16 @@ const CREDIT_APPLICATION_JSON: &str = r#"{"id": "A-17", "amount": "5000000", "fe
 /// Runs all three scenarios and returns their text. `dir` receives the policy files.
 pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
     let connection = books.as_ref();
-    for id in
-        [CITY_ACCOUNT, FUND_ACCOUNT, STAFF_ACCOUNT, SHOP, BUYER, SEAT_SUPPLIER_ACCOUNT, STEELMAKER_ACCOUNT]
-    {
-        let account = bank_day::account(id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    for id in [
+        CITY_ACCOUNT,
+        FUND_ACCOUNT,
+        STAFF_ACCOUNT,
+        SHOP_ACCOUNT,
+        BUYER_ACCOUNT,
+        SEAT_SUPPLIER_ACCOUNT,
+        STEELMAKER_ACCOUNT,
+    ] {
+        let account = bank_day::sample_account(id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         require_success(order::open_account(connection, account, None)?)?;
     }
     close_days(connection, input::parse_date("through", "2026-05-31")?)?;
@@ -52,14 +58,14 @@ pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Fai
 }
 
 /// Posts a payment and returns its status.
-fn pay(
+fn post_payment(
     connection: &dyn Connection,
     id: u128,
     from: AccountId,
     to: AccountId,
     fen: u128,
 ) -> Result<String, Failure> {
-    Ok(order::post_transfers(connection, &[payment(id, from, to, fen)])?.status)
+    Ok(order::post_transfers(connection, &[sample_transfer(id, from, to, fen)])?.status)
 }
 
 fn close_days(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
@@ -75,7 +81,7 @@ fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
 }
 
 fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
-    expect_status(&pay(connection, 80_101, CASH, CITY_ACCOUNT, 50_000_000)?, "created")?;
+    expect_status(&post_payment(connection, 80_101, CASH_ACCOUNT, CITY_ACCOUNT, 50_000_000)?, "created")?;
     let year_end = input::parse_date("until", "2026-12-31")?;
     let rule = SpendingRule {
         payees: vec![STAFF_ACCOUNT],
@@ -84,26 +90,32 @@ fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
         rest_to: Some(CITY_ACCOUNT),
         ..SpendingRule::default()
     };
-    change_agreement(connection, FUND_ACCOUNT.get(), AgreementAction::SetRule(Box::new(rule)))?;
-    expect_status(&pay(connection, 80_102, CITY_ACCOUNT, FUND_ACCOUNT, 50_000_000)?, "created")?;
-    expect_status(&pay(connection, 80_103, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?, "created")?;
-    expect_status(&pay(connection, 80_104, FUND_ACCOUNT, SHOP, 100_000)?, "payee_not_allowed")?;
-    expect_status(&pay(connection, 80_105, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?, "exceeds_day_max")?;
+    submit_account_action(connection, FUND_ACCOUNT.get(), AgreementAction::SetRule(Box::new(rule)))?;
+    expect_status(&post_payment(connection, 80_102, CITY_ACCOUNT, FUND_ACCOUNT, 50_000_000)?, "created")?;
+    expect_status(&post_payment(connection, 80_103, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?, "created")?;
+    expect_status(
+        &post_payment(connection, 80_104, FUND_ACCOUNT, SHOP_ACCOUNT, 100_000)?,
+        "payee_not_allowed",
+    )?;
+    expect_status(
+        &post_payment(connection, 80_105, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?,
+        "exceeds_day_max",
+    )?;
     close_days(connection, year_end)?;
     Ok(format!(
         "{}A city gives a firm 500,000.00, for wages only and at most 200,000.00 a day. Wages of \
          150,000.00 are paid. A payment\nto a shop is rejected (`payee_not_allowed`), and so are \
          more wages on the same day (`exceeds_day_max`). When the year is\nclosed, the remainder is \
          returned: the city has {} again.\n",
-        heading("6. Earmarked funds"),
-        balance(connection, CITY_ACCOUNT)?
+        format_heading("6. Earmarked funds"),
+        fetch_formatted_balance(connection, CITY_ACCOUNT)?
     ))
 }
 
-fn balance(connection: &dyn Connection, id: AccountId) -> Result<String, Failure> {
+fn fetch_formatted_balance(connection: &dyn Connection, id: AccountId) -> Result<String, Failure> {
     let account = require_account(connection, id.get())?;
     let net_balance = account.credits_posted.saturating_sub(account.debits_posted);
-    Ok(print::unsigned_money(CNY, net_balance.get()))
+    Ok(print::unsigned_money(CNY_LEDGER, net_balance.get()))
 }
 
 fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failure> {
@@ -115,34 +127,34 @@ fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failur
         is_elsewhere: false,
         late: LateTerms::default(),
     };
-    change_agreement(connection, BUYER.get(), on_receivable(RECEIVABLE, confirm))?;
+    submit_account_action(connection, BUYER_ACCOUNT.get(), build_receivable_action(RECEIVABLE_ID, confirm))?;
     let amount = Amount::new(40_000_000);
     let part = |id, from, to| Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false };
-    change_agreement(
+    submit_account_action(
         connection,
         0,
-        on_receivable(
-            RECEIVABLE,
+        build_receivable_action(
+            RECEIVABLE_ID,
             ReceivableAction::Pass(part(82_002, SEAT_SUPPLIER_ACCOUNT, STEELMAKER_ACCOUNT)),
         ),
     )?;
     let sell = ReceivableAction::Sell {
-        passing: part(82_003, STEELMAKER_ACCOUNT, CASH),
+        passing: part(82_003, STEELMAKER_ACCOUNT, CASH_ACCOUNT),
         price: Amount::new(39_640_000),
     };
-    change_agreement(connection, 0, on_receivable(RECEIVABLE, sell))?;
-    let proceeds = balance(connection, STEELMAKER_ACCOUNT)?;
-    expect_status(&pay(connection, 82_004, CASH, BUYER, 100_000_000)?, "created")?;
+    submit_account_action(connection, 0, build_receivable_action(RECEIVABLE_ID, sell))?;
+    let proceeds = fetch_formatted_balance(connection, STEELMAKER_ACCOUNT)?;
+    expect_status(&post_payment(connection, 82_004, CASH_ACCOUNT, BUYER_ACCOUNT, 100_000_000)?, "created")?;
     close_days(connection, due_on)?;
-    let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE]))?.pop().flatten();
+    let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE_ID]))?.pop().flatten();
     expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
     Ok(format!(
         "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The \
          supplier pays for its steel with\npart of that receivable, 400,000.00. The steelmaker sells \
          it to the bank at a discount, and has {proceeds} at once. On\nthe due date the carmaker \
          pays the current holders: the bank 400,000.00, the seat supplier {}.\n",
-        heading("7. A receivable is assigned and sold"),
-        balance(connection, SEAT_SUPPLIER_ACCOUNT)?
+        format_heading("7. A receivable is assigned and sold"),
+        fetch_formatted_balance(connection, SEAT_SUPPLIER_ACCOUNT)?
     ))
 }
 
@@ -160,7 +172,7 @@ fn run_credit_decision_scenario(books: &Arc<dyn Connection>, dir: &Path) -> Resu
         "{}A customer applies for 50,000.00. A scorecard decides, and the ledger's signed history \
          stores the hashes of model, features\nand result, so that an auditor can reproduce it bit \
          for bit:\n\n  {}\n",
-        heading("8. A credit decision by a model"),
+        format_heading("8. A credit decision by a model"),
         output.trim_end().replace('\n', "\n  ")
     ))
 }

@@ -3,8 +3,8 @@
 //! This is an illustration for the tour, not a benchmark: the run is short, and the output states that. Use
 //! `fen bench` for measurements.
 
-use super::bank_day::{account, payment};
-use super::heading;
+use super::bank_day::{sample_account, sample_transfer};
+use super::format_heading;
 use crate::errors::ledger_stopped;
 use crate::exit::Failure;
 use crate::print::count;
@@ -32,10 +32,10 @@ pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
     let ids: Vec<u128> = (0..ACCOUNT_COUNT).collect();
     for ids in ids.chunks(EVENTS_MAX) {
         let accounts: Vec<_> =
-            ids.iter().map(|index| account(customer(*index), AccountFlags::NONE)).collect();
+            ids.iter().map(|index| sample_account(customer_account_id(*index), AccountFlags::NONE)).collect();
         ledger.create_accounts(&accounts).map_err(|error| ledger_stopped(&error))?;
     }
-    let batches: Vec<Body> = (0..BATCH_COUNT).map(batch).collect();
+    let batches: Vec<Body> = (0..BATCH_COUNT).map(build_payment_batch).collect();
     let started = Instant::now();
     let mut in_flight = VecDeque::new();
     let mut transfers = 0_u64;
@@ -59,18 +59,23 @@ pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
     Ok(LoadReport { transfers, seconds: started.elapsed().as_secs_f64() })
 }
 
-fn customer(index: u128) -> AccountId {
+fn customer_account_id(index: u128) -> AccountId {
     AccountId::new((1_000 + index) << 64 | 1)
 }
 
 /// Builds a batch of payments derived from its number, so that every tour posts the same ones.
-fn batch(number: u128) -> Body {
+fn build_payment_batch(number: u128) -> Body {
     let events = EVENTS_MAX as u128;
     let first = number * events;
     let payments = (first..first + events).map(|index| {
         let from = index.wrapping_mul(2_654_435_761) % ACCOUNT_COUNT;
         let to = (from + 1 + index % (ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
-        payment(FIRST_ID + index, customer(from), customer(to), 1 + index % 10_000)
+        sample_transfer(
+            FIRST_ID + index,
+            customer_account_id(from),
+            customer_account_id(to),
+            1 + index % 10_000,
+        )
     });
     Body::Transfers(payments.collect())
 }
@@ -82,7 +87,7 @@ impl LoadReport {
         f64::from(u32::try_from(self.transfers).unwrap_or(u32::MAX)) / self.seconds.max(1e-9)
     }
 
-    pub(super) fn describe(&self) -> String {
+    pub(super) fn to_text(&self) -> String {
         let build = if cfg!(debug_assertions) {
             " This build is not optimised: cargo run --release -- demo."
         } else if env!("FEN_PROFILE") == "quick" {
@@ -95,7 +100,7 @@ impl LoadReport {
             "{}{} payments between {} accounts in {:.2} s: {} per second, each durable before it was \
              acknowledged.\nThis is a short run inside the tour's process; use `fen bench` for real \
              measurements.{build}\n",
-            heading("10. Throughput"),
+            format_heading("10. Throughput"),
             count(self.transfers),
             count(ACCOUNT_COUNT),
             self.seconds,

@@ -5,11 +5,11 @@
 
 mod borrowers;
 
-use super::bank_day::{account, payment};
+use super::bank_day::{sample_account, sample_transfer};
 use super::cluster::{expect_done, start_nodes};
-use crate::connect::runtime;
+use crate::connect::create_runtime;
 use crate::exit::Failure;
-use borrowers::{Customer, PRODUCTS};
+use borrowers::{PRODUCTS, SampleCustomer};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine};
 use fen_api::Network;
@@ -38,11 +38,11 @@ const CONSOLE_SETTINGS_FILES: [(&str, &str); 2] = [
     ("chart.toml", include_str!("../../../examples/gl/small-bank.toml")),
 ];
 
-const CNY: u32 = 156;
+const CNY_LEDGER: u32 = 156;
 
 /// The bank's own accounts, each with its code in the chart of accounts.
-const CASH: (AccountId, u16) = (bank_account(1), 1001);
-const CAPITAL: (AccountId, u16) = (bank_account(2), 3001);
+const CASH_ACCOUNT: (AccountId, u16) = (bank_account(1), 1001);
+const CAPITAL_ACCOUNT: (AccountId, u16) = (bank_account(2), 3001);
 const SALARIES_ACCOUNT: (AccountId, u16) = (bank_account(3), 5201);
 const PREMISES_ACCOUNT: (AccountId, u16) = (bank_account(4), 5301);
 
@@ -53,10 +53,10 @@ const SAVINGS_CODE: u16 = 2011;
 const SAVINGS_PRODUCT: u128 = 201;
 
 /// The indexes of the customers who only save.
-const SAVERS: Range<u32> = 280..310;
+const SAVER_INDEXES: Range<u32> = 280..310;
 
 /// The indexes of the vendors whose loans are repaid from takings, and the week in which they borrow.
-const VENDORS: Range<u32> = 310..318;
+const VENDOR_INDEXES: Range<u32> = 310..318;
 const VENDORS_WEEK: u32 = 30;
 
 /// The product of those loans.
@@ -82,14 +82,14 @@ const fn bank_account(number: u128) -> AccountId {
 pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
     let failure = |error: &dyn std::fmt::Display| Failure::unreachable(format!("sample bank: {error}"));
     let cluster = start_nodes(directory, true)?;
-    for node in 0..cluster.size() {
+    for node in 0..cluster.node_count() {
         let files = cluster.data_directory(node).join("batches");
         std::fs::create_dir_all(&files).map_err(|error| failure(&error))?;
         for (name, text) in CONSOLE_SETTINGS_FILES {
             std::fs::write(files.join(name), text).map_err(|error| failure(&error))?;
         }
     }
-    runtime()?.block_on(async {
+    create_runtime()?.block_on(async {
         cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
         let client = cluster.client().map_err(|error| failure(&error))?;
         let network = Network::on(tokio::runtime::Handle::current(), client);
@@ -108,7 +108,7 @@ struct BankSimulation<'a> {
     day: Day,
     week: u32,
     /// The borrowers so far, each with the week of their disbursement.
-    borrowers: Vec<(Customer, u32)>,
+    borrowers: Vec<(SampleCustomer, u32)>,
     last_id: u128,
 }
 
@@ -117,10 +117,10 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
     let first = Day::from_ymd(year - 1, month, 1).unwrap_or(today);
     let mut bank =
         BankSimulation { books, customers, day: first, week: 0, borrowers: Vec::new(), last_id: 1 << 100 };
-    bank.advance_to(first)?;
+    bank.advance_business_date(first)?;
     bank.open()?;
     while bank.day < today {
-        bank.lend()?;
+        bank.disburse_weekly_loans()?;
         bank.receive_income()?;
         if bank.week == VENDORS_WEEK {
             bank.lend_against_takings()?;
@@ -134,7 +134,7 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
         if (14..21).contains(&bank.day.days_until(today)) {
             bank.contact_overdue_borrowers(0)?;
         }
-        bank.advance_to(next)?;
+        bank.advance_business_date(next)?;
         bank.week += 1;
     }
     bank.contact_overdue_borrowers(1)
@@ -145,17 +145,17 @@ fn provision_rates() -> Value {
     json!({"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"})
 }
 
-fn percent(whole: u64) -> Percent {
+fn whole_percent(whole: u64) -> Percent {
     Percent::new(whole, 1).expect("the sample's percentages are in range")
 }
 
 /// Returns the operation that assigns a customer's loan to their officer and branch.
-fn assignment(customer: Customer) -> (AccountId, AgreementAction) {
-    let (officer, branch) = customer.officer();
+fn officer_assignment_action(customer: SampleCustomer) -> (AccountId, AgreementAction) {
+    let (officer, branch) = customer.officer_and_branch();
     let act = CollectionAction::Assign { officer: Some(officer.to_owned()), branch: Some(branch.to_owned()) };
     (
-        customer.account(),
-        AgreementAction::Collections(CollectionCaseOperation { loan_id: customer.loan(), act }),
+        customer.account_id(),
+        AgreementAction::Collections(CollectionCaseOperation { loan_id: customer.loan_id(), act }),
     )
 }
 
@@ -171,7 +171,7 @@ impl BankSimulation<'_> {
     }
 
     /// Closes all days before a day, which becomes the business date.
-    fn advance_to(&mut self, day: Day) -> Result<(), Failure> {
+    fn advance_business_date(&mut self, day: Day) -> Result<(), Failure> {
         self.day = day;
         let closed = self.books.run_day_end(business_date(day.plus_days(-1).unwrap_or(day)))?;
         expect_done([closed.outcome.status.name()])
@@ -190,7 +190,7 @@ impl BankSimulation<'_> {
         )
     }
 
-    fn pay(&self, transfers: &[Transfer]) -> Result<(), Failure> {
+    fn post_transfers(&self, transfers: &[Transfer]) -> Result<(), Failure> {
         expect_done(self.books.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()))
     }
 
@@ -198,14 +198,15 @@ impl BankSimulation<'_> {
         expect_done(self.books.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()))
     }
 
-    fn onboard_customers(&self, customers: &[Customer], code: u16) -> Result<(), Failure> {
-        let open = |customer: &Customer| Account {
+    fn onboard_customers(&self, customers: &[SampleCustomer], code: u16) -> Result<(), Failure> {
+        let open = |customer: &SampleCustomer| Account {
             code: Code::new(code),
-            ..account(customer.account(), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+            ..sample_account(customer.account_id(), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
         };
         self.open_accounts(&customers.iter().map(open).collect::<Vec<_>>())?;
-        self.customers
-            .change(customers.iter().map(|customer| (customer.number(), customer.details())).collect())?;
+        self.customers.upsert_customers(
+            customers.iter().map(|customer| (customer.customer_number(), customer.details())).collect(),
+        )?;
         Ok(())
     }
 
@@ -220,65 +221,72 @@ impl BankSimulation<'_> {
         let mut lines: Vec<_> =
             debits.iter().map(|(account, yuan)| line(*account, PostingSide::Debit, *yuan)).collect();
         lines.push(line(credited, PostingSide::Credit, debits.iter().map(|(_, yuan)| yuan).sum()));
-        let entry = Voucher { id: self.new_id(), ledger: CNY, lines, narrative: narrative.to_owned() };
-        expect_outcome(voucher::post(self.books, Some(self.customers), &entry))
+        let entry = Voucher { id: self.new_id(), ledger: CNY_LEDGER, lines, narrative: narrative.to_owned() };
+        expect_outcome(voucher::post_voucher(self.books, Some(self.customers), &entry))
     }
 
     /// Creates the products, the bank's own accounts and its capital, and takes the first deposits.
     fn open(&mut self) -> Result<(), Failure> {
         for product in &PRODUCTS {
             let terms = json!({
-                "id": product.id.to_string(), "ledger": CNY, "annual_rate": product.annual_percent.to_string(),
+                "id": product.id.to_string(), "ledger": CNY_LEDGER, "annual_rate": product.annual_percent.to_string(),
                 "periods": product.months, "period": {"unit": "month", "every": 1},
                 "amortisation": "equal_instalment", "auto_debit": true,
                 "provisioning": provision_rates(),
             });
             expect_done([self.books.put_product(read_product(&terms)?)?.status.name()])?;
         }
-        let own = |(id, code)| Account { code: Code::new(code), ..account(id, AccountFlags::NONE) };
-        self.open_accounts(&[CASH, CAPITAL, SALARIES_ACCOUNT, PREMISES_ACCOUNT].map(own))?;
-        self.post_voucher("Share capital paid in", &[(CASH.0, 4_500_000)], CAPITAL.0)?;
-        let savers: Vec<Customer> = SAVERS.map(Customer).collect();
+        let own = |(id, code)| Account { code: Code::new(code), ..sample_account(id, AccountFlags::NONE) };
+        self.open_accounts(&[CASH_ACCOUNT, CAPITAL_ACCOUNT, SALARIES_ACCOUNT, PREMISES_ACCOUNT].map(own))?;
+        self.post_voucher("Share capital paid in", &[(CASH_ACCOUNT.0, 4_500_000)], CAPITAL_ACCOUNT.0)?;
+        let savers: Vec<SampleCustomer> = SAVER_INDEXES.map(SampleCustomer).collect();
         self.onboard_customers(&savers, SAVINGS_CODE)?;
-        let savings = json!({"id": SAVINGS_PRODUCT.to_string(), "ledger": CNY, "annual_rate": "1.8"});
+        let savings = json!({"id": SAVINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "annual_rate": "1.8"});
         expect_done([self.books.put_deposit_product(read_deposit_product(&savings)?)?.status.name()])?;
         let deposit = AgreementAction::OpenDeposit { product_id: SAVINGS_PRODUCT, renews: false };
-        self.execute(savers.iter().map(|saver| (saver.account(), deposit.clone())))?;
-        let pay_in = |saver: &Customer| {
-            payment(
+        self.execute(savers.iter().map(|saver| (saver.account_id(), deposit.clone())))?;
+        let pay_in = |saver: &SampleCustomer| {
+            sample_transfer(
                 self.new_id(),
-                CASH.0,
-                saver.account(),
+                CASH_ACCOUNT.0,
+                saver.account_id(),
                 u128::from(10 + saver.pseudorandom_below(8, 140)) * 100_000,
             )
         };
         let payments: Vec<Transfer> = savers.iter().map(pay_in).collect();
-        self.pay(&payments)
+        self.post_transfers(&payments)
     }
 
     /// Disburses the week's new loans, whose number grows during the year. The borrowers withdraw the money.
-    fn lend(&mut self) -> Result<(), Failure> {
+    fn disburse_weekly_loans(&mut self) -> Result<(), Failure> {
         let first = self.borrowers.last().map_or(0, |(customer, _)| customer.0 + 1);
-        let count = 2 + self.week / 20 + Customer(self.week).pseudorandom_below(9, 3);
-        let new: Vec<Customer> = (first..SAVERS.start.min(first + count)).map(Customer).collect();
+        let count = 2 + self.week / 20 + SampleCustomer(self.week).pseudorandom_below(9, 3);
+        let new: Vec<SampleCustomer> =
+            (first..SAVER_INDEXES.start.min(first + count)).map(SampleCustomer).collect();
         if new.is_empty() {
             return Ok(());
         }
         self.onboard_customers(&new, 1)?;
         let (mut disbursements, mut withdrawals, mut assignments) = (Vec::new(), Vec::new(), Vec::new());
         for customer in new {
-            let (account, principal) = (customer.account(), customer.principal());
-            let act = input::disbursement_action(customer.product().id, account.get(), principal, None, None);
+            let (account, principal) = (customer.account_id(), customer.principal_minor_units());
+            let act =
+                input::disbursement_action(customer.loan_product().id, account.get(), principal, None, None);
             let effective_on = business_date(self.day);
-            disbursements.push(LoanOrder { id: self.new_id(), loan_id: customer.loan(), effective_on, act });
-            withdrawals.push(payment(self.new_id(), account, CASH.0, principal));
-            assignments.push(assignment(customer));
+            disbursements.push(LoanOrder {
+                id: self.new_id(),
+                loan_id: customer.loan_id(),
+                effective_on,
+                act,
+            });
+            withdrawals.push(sample_transfer(self.new_id(), account, CASH_ACCOUNT.0, principal));
+            assignments.push(officer_assignment_action(customer));
             self.borrowers.push((customer, self.week));
         }
         expect_done(
             self.books.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
         )?;
-        self.pay(&withdrawals)?;
+        self.post_transfers(&withdrawals)?;
         self.execute(assignments)
     }
 
@@ -287,34 +295,37 @@ impl BankSimulation<'_> {
         let mut payments = Vec::new();
         for (customer, since) in self.borrowers.clone() {
             let (week, bad) = (self.week - since, customer.bad_weeks());
-            if bad.contains(&week) || u128::from(week) > customer.product().months * 9 / 2 + 14 {
+            if bad.contains(&week) || u128::from(week) > customer.loan_product().months * 9 / 2 + 14 {
                 continue;
             }
             let weeks = 1 + if week == bad.end { bad.end - bad.start } else { 0 };
-            payments.push(payment(
+            payments.push(sample_transfer(
                 self.new_id(),
-                CASH.0,
-                customer.account(),
+                CASH_ACCOUNT.0,
+                customer.account_id(),
                 customer.weekly_income() * u128::from(weeks),
             ));
         }
-        self.pay(&payments)
+        self.post_transfers(&payments)
     }
 
     /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
     fn lend_against_takings(&mut self) -> Result<(), Failure> {
-        let product =
-            json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": CNY, "provisioning": provision_rates()});
+        let product = json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "provisioning": provision_rates()});
         expect_done([self.books.put_product(read_product(&product)?)?.status.name()])?;
-        let vendors: Vec<Customer> = VENDORS.map(Customer).collect();
+        let vendors: Vec<SampleCustomer> = VENDOR_INDEXES.map(SampleCustomer).collect();
         self.onboard_customers(&vendors, 1)?;
-        self.open_accounts(&[account(CARD_PROCESSOR_ACCOUNT, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)])?;
+        self.open_accounts(&[sample_account(
+            CARD_PROCESSOR_ACCOUNT,
+            AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
+        )])?;
         let name = CustomerDetails::default().with(DetailField::Name, "Harbour Card Services");
-        self.customers.change(vec![(customer::customer_number(CARD_PROCESSOR_ACCOUNT.get()), name)])?;
+        self.customers
+            .upsert_customers(vec![(customer::customer_number(CARD_PROCESSOR_ACCOUNT.get()), name)])?;
         let terms = TakingsTerms {
             amount: Amount::new(3_000_000),
             fee: Amount::new(360_000),
-            share: percent(13),
+            share: whole_percent(13),
             final_on: self.day.plus_months(18).unwrap_or(self.day),
             minimum: Amount::ZERO,
             period_days: 60,
@@ -323,22 +334,22 @@ impl BankSimulation<'_> {
             sale_code: 0,
         }
         .with_minimum_divisor(18);
-        let send = |action: &dyn Fn(Customer) -> MicrofinanceAction| {
+        let send = |action: &dyn Fn(SampleCustomer) -> MicrofinanceAction| {
             self.execute(
                 vendors
                     .iter()
-                    .map(|vendor| (vendor.account(), AgreementAction::Microfinance(action(*vendor)))),
+                    .map(|vendor| (vendor.account_id(), AgreementAction::Microfinance(action(*vendor)))),
             )
         };
         send(&|vendor| MicrofinanceAction::Disburse {
-            loan_id: vendor.loan(),
+            loan_id: vendor.loan_id(),
             product_id: TAKINGS_PRODUCT,
             terms,
         })?;
-        self.execute(vendors.iter().copied().map(assignment))?;
+        self.execute(vendors.iter().copied().map(officer_assignment_action))?;
         send(&|vendor| MicrofinanceAction::AddGuarantee {
-            loan_id: vendor.loan(),
-            guarantor: Customer(SAVERS.start + vendor.0 - VENDORS.start).account(),
+            loan_id: vendor.loan_id(),
+            guarantor: SampleCustomer(SAVER_INDEXES.start + vendor.0 - VENDOR_INDEXES.start).account_id(),
             amount: Amount::new(800_000),
         })?;
         send(&|_| MicrofinanceAction::PutCollateral {
@@ -347,39 +358,47 @@ impl BankSimulation<'_> {
             value: Amount::new(1_500_000),
         })?;
         send(&|vendor| MicrofinanceAction::PledgeCollateral {
-            loan_id: vendor.loan(),
-            owner: vendor.account(),
+            loan_id: vendor.loan_id(),
+            owner: vendor.account_id(),
             collateral_id: 1,
             amount: Amount::new(1_200_000),
         })?;
-        let policy =
-            ProvisionCoverPolicy { guarantee: percent(100), collateral: percent(50), group: Percent::ZERO };
+        let policy = ProvisionCoverPolicy {
+            guarantee: whole_percent(100),
+            collateral: whole_percent(50),
+            group: Percent::ZERO,
+        };
         let set_policy = MicrofinanceAction::SetCoverPolicy { product_id: TAKINGS_PRODUCT, policy };
         self.execute([(AccountId::ZERO, AgreementAction::Microfinance(set_policy))])?;
         let withdrawals: Vec<Transfer> = vendors
             .iter()
-            .map(|vendor| payment(self.new_id(), vendor.account(), CASH.0, 3_000_000))
+            .map(|vendor| sample_transfer(self.new_id(), vendor.account_id(), CASH_ACCOUNT.0, 3_000_000))
             .collect();
-        self.pay(&withdrawals)
+        self.post_transfers(&withdrawals)
     }
 
     /// Settles the vendors' card sales of the week. They withdraw most of the money.
     fn receive_sales(&mut self) -> Result<(), Failure> {
         let mut payments = Vec::new();
-        for vendor in VENDORS.map(Customer) {
+        for vendor in VENDOR_INDEXES.map(SampleCustomer) {
             let sales = u128::from(200_000 + vendor.pseudorandom_below(100 + self.week, 700_000));
-            payments.push(payment(self.new_id(), CASH.0, CARD_PROCESSOR_ACCOUNT, sales));
-            payments.push(payment(self.new_id(), CARD_PROCESSOR_ACCOUNT, vendor.account(), sales));
-            payments.push(payment(self.new_id(), vendor.account(), CASH.0, sales / 125 * 100));
+            payments.push(sample_transfer(self.new_id(), CASH_ACCOUNT.0, CARD_PROCESSOR_ACCOUNT, sales));
+            payments.push(sample_transfer(self.new_id(), CARD_PROCESSOR_ACCOUNT, vendor.account_id(), sales));
+            payments.push(sample_transfer(
+                self.new_id(),
+                vendor.account_id(),
+                CASH_ACCOUNT.0,
+                sales / 125 * 100,
+            ));
         }
-        self.pay(&payments)
+        self.post_transfers(&payments)
     }
 
     /// Pays the month's running costs and writes off hopeless loans.
     fn end_month(&mut self) -> Result<(), Failure> {
         let (year, month, _) = self.day.ymd();
         let costs = [(SALARIES_ACCOUNT.0, 9_000 + 150 * u128::from(self.week)), (PREMISES_ACCOUNT.0, 3_200)];
-        self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH.0)?;
+        self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH_ACCOUNT.0)?;
         let query = WorkListQuery { days_min: WRITE_OFF_DAYS, ..WorkListQuery::default() };
         for case in collections::overdue_loans(self.books, query)?.loans {
             expect_outcome(submit_loan_event(
@@ -403,7 +422,10 @@ impl BankSimulation<'_> {
             let (id, kind) = (self.new_id(), index % CONTACT_NOTES.len());
             let (author, text) = (case.officer.clone(), CONTACT_NOTES[kind].to_owned());
             let note = ContactNote { id, on: self.day.to_string(), loan_id: case.loan_id.0, author, text };
-            notes.push((collections::customer_of(case), CustomerDetails::default().with_contact_note(&note)));
+            notes.push((
+                collections::borrower_customer_number(case),
+                CustomerDetails::default().with_contact_note(&note),
+            ));
             if kind == CONTACT_NOTES.len() - 1 {
                 let reminded = collections::record_reminders(self.books, std::slice::from_ref(case));
                 expect_outcome(reminded.map(|mut outcomes| outcomes.remove(0)))?;
@@ -419,7 +441,7 @@ impl BankSimulation<'_> {
             }
         }
         if !notes.is_empty() {
-            self.customers.change(notes)?;
+            self.customers.upsert_customers(notes)?;
         }
         Ok(())
     }

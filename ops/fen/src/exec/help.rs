@@ -3,7 +3,7 @@
 use fen_book::operations::{OperationArea, OperationSpec, RoutingKey, WriteOperation};
 
 /// The placeholders in [`HELP_TEMPLATE`], each with the area whose operations replace it.
-const SECTIONS: [(&str, OperationArea); 8] = [
+const SECTION_PLACEHOLDERS: [(&str, OperationArea); 8] = [
     ("<loans>", OperationArea::Loans),
     ("<microfinance>", OperationArea::Microfinance),
     ("<deposits>", OperationArea::Deposits),
@@ -18,16 +18,16 @@ const SECTIONS: [(&str, OperationArea); 8] = [
 const LINE_WIDTH_MAX: usize = 150;
 
 /// Returns the text that follows the options.
-pub(super) fn text() -> String {
-    SECTIONS.into_iter().fold(HELP_TEMPLATE.to_owned(), |text, (placeholder, area)| {
+pub(super) fn render_help_text() -> String {
+    SECTION_PLACEHOLDERS.into_iter().fold(HELP_TEMPLATE.to_owned(), |text, (placeholder, area)| {
         let specs = WriteOperation::ALL.iter().map(|operation| operation.spec());
-        let lines: Vec<String> = specs.filter(|spec| spec.area == area).map(line).collect();
+        let lines: Vec<String> = specs.filter(|spec| spec.area == area).map(format_operation_line).collect();
         text.replace(placeholder, &lines.join("\n"))
     })
 }
 
 /// Formats an operation's name, fields and note.
-fn line(spec: &OperationSpec) -> String {
+fn format_operation_line(spec: &OperationSpec) -> String {
     // The heading for loans lists their common fields, and a bank-wide operation ignores them.
     let has_key = spec.area != OperationArea::Loans && spec.routing != RoutingKey::AllShards;
     let key = spec.area.common_fields().first().filter(|_| has_key);
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn help_lists_every_write_operation() {
-        let text = text();
+        let text = render_help_text();
         for operation in WriteOperation::ALL {
             assert!(text.contains(&format!("\n  {}: ", operation.name())), "{}", operation.name());
         }

@@ -43,7 +43,7 @@ pub(super) struct AdjustArguments {
 }
 
 /// Runs the command.
-pub(super) fn adjust(arguments: &AdjustArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn post_adjustment(arguments: &AdjustArguments, json: bool) -> Result<Exit, Failure> {
     let AdjustArguments { date, debit, credit, .. } = arguments;
     let books = arguments.charted.books.open()?;
     ensure_closed(books.as_ref(), *date)?;
@@ -51,7 +51,7 @@ pub(super) fn adjust(arguments: &AdjustArguments, json: bool) -> Result<Exit, Fa
     let amount = order::parse_amount(&arguments.amount, ledger)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
     let accounts = (AccountId::new(*debit), AccountId::new(*credit));
-    let entry = late::entry(TransferId::new(id), accounts, (amount, ledger), *date);
+    let entry = late::build_late_entry(TransferId::new(id), accounts, (amount, ledger), *date);
     let outcome = require_success(post_transfers(books.as_ref(), &[entry])?)?;
     let message = translate!(
         "cli-gl-debited-and-credited",

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print::{self, Column, count};
 use clap::Args;
-use fen_accounting::balances::{accounts, source_balances};
+use fen_accounting::balances::{accounts_with_code, source_balances};
 use fen_accounting::chart::UnmappedSource;
 use fen_accounting::{BalanceSource, Chart, ChartAccount};
 use fen_book::loan::codes::CONTROL_CODE;
@@ -40,14 +40,15 @@ struct ChartComparison {
     unused: Vec<u16>,
 }
 
-fn compare(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
+fn compare_chart_with_ledger(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
     let all = source_balances(books, None, &|role| chart.splits_by_product(role))?;
     // Every product has an account for every role, so the accounts of one role are enough to list the
     // products.
     let mut products = Vec::new();
     for ledger in all.iter().map(|balance| balance.ledger).collect::<std::collections::BTreeSet<_>>() {
-        for account in accounts(books, ledger, CONTROL_CODE)? {
-            if let BalanceSource::Loans { product: Some(product), .. } = BalanceSource::of(&account) {
+        for account in accounts_with_code(books, ledger, CONTROL_CODE)? {
+            if let BalanceSource::Loans { product: Some(product), .. } = BalanceSource::from_account(&account)
+            {
                 products.push(product);
             }
         }
@@ -55,7 +56,7 @@ fn compare(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Fai
     Ok(ChartComparison {
         missing: chart.unmapped_sources(&all),
         unknown: chart.unknown_products(&products),
-        unused: chart.unused(&all),
+        unused: chart.unused_codes(&all),
     })
 }
 
@@ -67,13 +68,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let comparison = if is_standalone {
         ChartComparison::default()
     } else {
-        compare(&chart, LedgerArguments::from(books.clone()).open()?.as_ref())?
+        compare_chart_with_ledger(&chart, LedgerArguments::from(books.clone()).open()?.as_ref())?
     };
     let is_complete = comparison.missing.is_empty() && comparison.unknown.is_empty();
     print_stdout(&if json {
-        to_json(&chart, &comparison)
+        chart_report_json(&chart, &comparison)
     } else {
-        to_text(&chart, &comparison, is_standalone)
+        format_chart_report(&chart, &comparison, is_standalone)
     })?;
     if is_complete {
         return Ok(Exit::Done);
@@ -88,12 +89,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let errors: Vec<String> =
         missing.chain(comparison.unknown).map(|problem| format!("{}: {problem}", path.display())).collect();
     let failure = Failure::rejected(errors.join("\n"));
-    let remedies: Vec<String> = comparison.missing.iter().map(UnmappedSource::remedy).collect();
+    let remedies: Vec<String> = comparison.missing.iter().map(UnmappedSource::suggested_toml).collect();
     if remedies.is_empty() {
         return Err(failure);
     }
     let advice = text!("cli-gl-add-codes-and-roles-to-accounts");
-    Err(failure.help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
+    Err(failure.with_help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
 }
 
 /// Returns the accounts specified in the file. The balance sheet adds further ones for overdrawn balances.
@@ -114,7 +115,7 @@ fn format_mapped_codes_and_roles(account: &ChartAccount) -> String {
     all
 }
 
-fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> String {
+fn format_chart_report(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> String {
     let columns = [
         Column::Text(text!("cli-gl-account-of-chart")),
         Column::Text(text!("cli-common-name")),
@@ -136,7 +137,7 @@ fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> 
         "cli-gl-chart-in-currency-table",
         chart = chart.name,
         currency = chart.currency,
-        table = print::table(&columns, rows)
+        table = print::render_table(&columns, rows)
     );
     if !comparison.unused.is_empty() {
         let codes: Vec<String> = comparison.unused.iter().map(ToString::to_string).collect();
@@ -152,14 +153,14 @@ fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> 
     out
 }
 
-fn to_json(chart: &Chart, comparison: &ChartComparison) -> String {
+fn chart_report_json(chart: &Chart, comparison: &ChartComparison) -> String {
     let account = |account: &ChartAccount| {
         let roles: Vec<&str> = account.roles.iter().map(|role| role.name()).collect();
         let products: Vec<String> = account.products.iter().map(ToString::to_string).collect();
         json!({"number": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
             "codes": account.codes, "roles": roles, "products": products})
     };
-    let missing = |missing: &UnmappedSource| json!({"what": missing.description(), "accounts": missing.accounts, "add": missing.remedy()});
+    let missing = |missing: &UnmappedSource| json!({"what": missing.description(), "accounts": missing.accounts, "add": missing.suggested_toml()});
     let object = json!({
         "name": chart.name, "currency": chart.currency.code(),
         "accounts": declared_accounts(chart).map(account).collect::<Vec<_>>(),

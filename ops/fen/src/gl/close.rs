@@ -1,14 +1,14 @@
 //! `fen gl close`: closes a month, a quarter or a year.
 
 use super::period::{self, ReportPeriod};
-use super::{ChartArguments, money};
+use super::{ChartArguments, format_total};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::order::print_outcome;
 use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
-use fen_accounting::close::{self, Closing, ClosingLine};
-use fen_accounting::omissions::{self, Omission};
+use fen_accounting::close::{self, ClosingLine, YearEndClosePlan};
+use fen_accounting::omissions::{self, PeriodEndOmission};
 use fen_accounting::{AccountingError, Chart, PostingSide};
 use fen_connection::ConnectionError;
 use fen_terms::Day;
@@ -53,11 +53,11 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return close_months(arguments, (first, last), json);
     }
     let chart = arguments.charted.read()?;
-    let (first, last) = arguments.period.days(chart.year_begins)?;
+    let (first, last) = arguments.period.first_and_last_day(chart.year_begins)?;
     let year = BusinessYear { first, last };
     let rates = arguments.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let books = arguments.charted.books.open()?;
-    let closing = close::plan(books.as_ref(), &chart, year, rates.as_ref())?;
+    let closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
     let omissions = omissions::check_period_end(books.as_ref(), &chart, rates.as_ref(), year)?;
     let posted_counts = if arguments.preview {
         None
@@ -67,10 +67,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Some(posted_counts)
     };
     print_stdout(&if json {
-        to_json(&chart, &closing, posted_counts, &omissions)
+        closing_report_json(&chart, &closing, posted_counts, &omissions)
     } else {
-        let notes = format_missed_steps(&omissions, year, &arguments.charted.arguments());
-        to_text(&chart, &closing, posted_counts) + &notes
+        let notes = format_missed_steps(&omissions, year, &arguments.charted.to_command_line());
+        format_closing_report(&chart, &closing, posted_counts) + &notes
     })?;
     Ok(Exit::Done)
 }
@@ -92,7 +92,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
             result => result?,
         };
     }
-    let notes = format_missed_steps(&omissions, period, &chart_arguments.arguments());
+    let notes = format_missed_steps(&omissions, period, &chart_arguments.to_command_line());
     let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     if *preview && json {
         let plan = json!({"from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "preview": true});
@@ -112,7 +112,11 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
 }
 
 /// Formats the steps that appear to have been missed, with their remedies.
-fn format_missed_steps(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> String {
+fn format_missed_steps(
+    omissions: &[PeriodEndOmission],
+    year: BusinessYear,
+    ledger_arguments: &str,
+) -> String {
     if omissions.is_empty() {
         return String::new();
     }
@@ -120,7 +124,7 @@ fn format_missed_steps(omissions: &[Omission], year: BusinessYear, ledger_argume
     for omission in omissions {
         writeln!(out, "  {omission}").expect("writing to a string cannot fail");
     }
-    if omissions.iter().any(|omission| matches!(omission, Omission::Revaluation { .. })) {
+    if omissions.iter().any(|omission| matches!(omission, PeriodEndOmission::Revaluation { .. })) {
         let (last, name) = (year.last, period_name(year));
         out += &translate_line!(
             "cli-gl-to-book-it-into-all-same",
@@ -146,7 +150,11 @@ fn period_name(year: BusinessYear) -> String {
     )
 }
 
-fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize)>) -> String {
+fn format_closing_report(
+    chart: &Chart,
+    closing: &YearEndClosePlan,
+    posted_counts: Option<(usize, usize)>,
+) -> String {
     let year = closing.year;
     if closing.lines.is_empty() {
         return translate_line!("cli-gl-has-no-income-and-no-expense", year);
@@ -176,21 +184,21 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
             credit,
         ]
     });
-    let mut out = print::table(&columns, rows) + "\n";
+    let mut out = print::render_table(&columns, rows) + "\n";
     for (ledger, result) in &closing.results {
-        let (side, amount) = result.net();
+        let (side, amount) = result.net_balance();
         let label =
             if side == PostingSide::Credit { text!("cli-gl-profit") } else { text!("cli-gl-loss-of-year") };
         out += &translate_line!(
             "cli-gl-label-of-year-amount-currency",
             label,
             year,
-            amount = money(*ledger, amount),
+            amount = format_total(*ledger, amount),
             currency = print::currency(*ledger)
         );
     }
     let retained = chart
-        .with_number(&chart.retained_earnings)
+        .accounts_with_number(&chart.retained_earnings)
         .next()
         .map(|(_, account)| account.title())
         .unwrap_or_default();
@@ -209,21 +217,21 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
     out + &summary
 }
 
-fn to_json(
+fn closing_report_json(
     chart: &Chart,
-    closing: &Closing,
+    closing: &YearEndClosePlan,
     posted_counts: Option<(usize, usize)>,
-    omissions: &[Omission],
+    omissions: &[PeriodEndOmission],
 ) -> String {
     let line = |line: &ClosingLine| {
         let account = &chart.accounts[line.chart_index];
         json!({"account": account.number, "name": account.name, "account_id": line.account.get().to_string(),
-            "ledger": line.ledger, "side": side(line.side), "amount": line.amount.to_string(),
+            "ledger": line.ledger, "side": posting_side_name(line.side), "amount": line.amount.to_string(),
             "transfer_id": line.transfer.get().to_string()})
     };
     let results = closing.results.iter().map(|(ledger, result)| {
-        let (net_side, amount) = result.net();
-        json!({"ledger": ledger, "side": side(net_side), "amount": amount.to_string()})
+        let (net_side, amount) = result.net_balance();
+        json!({"ledger": ledger, "side": posting_side_name(net_side), "amount": amount.to_string()})
     });
     let (posted, already_posted) = posted_counts.unwrap_or_default();
     let omissions: Vec<String> = omissions.iter().map(ToString::to_string).collect();
@@ -233,7 +241,7 @@ fn to_json(
     object.to_string() + "\n"
 }
 
-fn side(side: PostingSide) -> &'static str {
+fn posting_side_name(side: PostingSide) -> &'static str {
     match side {
         PostingSide::Debit => "debit",
         PostingSide::Credit => "credit",

@@ -37,8 +37,8 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let books = arguments.charted.books.open()?;
-    let journal = journal::day(books.as_ref(), &chart, arguments.date)?;
-    let text = if json { to_json(&chart, &journal) } else { to_csv(&chart, &journal)? };
+    let journal = journal::build_day_journal(books.as_ref(), &chart, arguments.date)?;
+    let text = if json { journal_to_json(&chart, &journal) } else { journal_to_csv(&chart, &journal)? };
     let Some(path) = &arguments.out else {
         print_stdout(&text)?;
         return Ok(Exit::Done);
@@ -51,7 +51,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
+fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
     let to_failure = |error: &dyn std::fmt::Display| {
         Failure::unreachable(translate!("cli-gl-journal-cannot-be-written", error))
     };
@@ -77,7 +77,7 @@ fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
             counts_on.to_string(),
             entry.to_string(),
             branch.to_owned(),
-            currency(ledger),
+            currency_label(ledger),
             number.to_owned(),
             fen_tabular::as_text_cell(name).into_owned(),
             amount(debit),
@@ -91,14 +91,14 @@ fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
 }
 
 /// Returns a ledger's currency code, or its number if it is not a currency.
-fn currency(ledger: u32) -> String {
+fn currency_label(ledger: u32) -> String {
     let code = currency_code(ledger);
     if code == "XXX" { ledger.to_string() } else { code.to_owned() }
 }
 
-fn to_json(chart: &Chart, journal: &DayJournal) -> String {
+fn journal_to_json(chart: &Chart, journal: &DayJournal) -> String {
     let line = |line: &JournalLine<'_>| {
-        json!({"entry": line.entry, "branch": line.branch, "currency": currency(line.ledger), "ledger": line.ledger,
+        json!({"entry": line.entry, "branch": line.branch, "currency": currency_label(line.ledger), "ledger": line.ledger,
             "account": line.number, "name": line.name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
             "transfers": line.transfers, "date": line.effective_date.to_string()})
     };

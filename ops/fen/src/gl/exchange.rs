@@ -1,6 +1,6 @@
 //! `fen gl positions`, `revalue` and `exchange`: foreign currency commands.
 
-use super::{ChartArguments, money};
+use super::{ChartArguments, format_total};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order;
@@ -8,7 +8,7 @@ use crate::print::{self, Column};
 use clap::Args;
 use fen_accounting::days::ensure_closed;
 use fen_accounting::exchange::{self, CurrencyPosition, ExchangeOrder, PositionRevaluation, rate_date};
-use fen_accounting::rates::PARTS;
+use fen_accounting::rates::PARTS_PER_MILLION;
 use fen_accounting::{DebitsAndCredits, PostingSide};
 use fen_book::TransferId;
 use fen_terms::{Day, Money};
@@ -90,19 +90,19 @@ pub(super) struct CurrencyExchangeArguments {
 
 /// Parses a percentage into parts per million.
 fn parse_percent_ppm(text: &str) -> Result<u128, String> {
-    let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS);
+    let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS_PER_MILLION);
     parts.ok_or_else(|| translate!("cli-gl-invalid-margin-use-percentage-like-0-5", text))
 }
 
 /// Formats the net balance, with a minus sign if it is not on the normal side.
 fn format_net_balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
-    let (side, amount) = sum.net();
+    let (side, amount) = sum.net_balance();
     let sign = if side == normal_side || sum.is_balanced() { "" } else { "-" };
-    format!("{sign}{}", money(ledger, amount))
+    format!("{sign}{}", format_total(ledger, amount))
 }
 
 /// Runs `fen gl positions`.
-pub(super) fn positions(arguments: &PositionsArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let base_currency = chart.currency;
     let connection = arguments.charted.books.open()?;
@@ -114,7 +114,7 @@ pub(super) fn positions(arguments: &PositionsArguments, json: bool) -> Result<Ex
         let line = |(position, result): &(CurrencyPosition, DebitsAndCredits)| {
             let ledger = position.ledger;
             let minor = |sum: &DebitsAndCredits, normal_side| {
-                let (side, amount) = sum.net();
+                let (side, amount) = sum.net_balance();
                 format!("{}{amount}", if side == normal_side || sum.is_balanced() { "" } else { "-" })
             };
             json!({"currency": print::currency(ledger), "ledger": ledger,
@@ -149,13 +149,13 @@ pub(super) fn positions(arguments: &PositionsArguments, json: bool) -> Result<Ex
     print_stdout(&translate!(
         "cli-gl-costs-in-base-currency-table",
         base_currency,
-        table = print::table(&columns, positions.iter().map(row))
+        table = print::render_table(&columns, positions.iter().map(row))
     ))?;
     Ok(Exit::Done)
 }
 
 /// Runs `fen gl revalue`.
-pub(super) fn revalue(arguments: &RevalueArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let rates = super::read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
@@ -166,11 +166,11 @@ pub(super) fn revalue(arguments: &RevalueArguments, json: bool) -> Result<Exit, 
         }
         None => rate_date(connection.as_ref())?,
     };
-    let revalued = exchange::revaluation(connection.as_ref(), &chart, &rates, day)?;
+    let revalued = exchange::plan_revaluation(connection.as_ref(), &chart, &rates, day)?;
     let posted = if arguments.preview {
         0
     } else {
-        exchange::revalue(connection.as_ref(), chart.currency, &revalued)?
+        exchange::post_revaluation(connection.as_ref(), chart.currency, &revalued)?
     };
     let base_currency = chart.currency.number();
     let sign = |(side, amount): (PostingSide, u128), normal_side: PostingSide| {
@@ -211,7 +211,7 @@ pub(super) fn revalue(arguments: &RevalueArguments, json: bool) -> Result<Exit, 
             signed(line.result, PostingSide::Credit),
         ]
     };
-    let out = print::table(&columns, revalued.iter().map(row));
+    let out = print::render_table(&columns, revalued.iter().map(row));
     let summary = match (arguments.preview, posted) {
         (true, _) => translate_paragraph!("cli-gl-nothing-was-posted"),
         (false, 0) => translate_paragraph!("cli-gl-every-position-is-already-at-its-current"),
@@ -222,7 +222,10 @@ pub(super) fn revalue(arguments: &RevalueArguments, json: bool) -> Result<Exit, 
 }
 
 /// Runs `fen gl exchange`.
-pub(super) fn exchange(arguments: &CurrencyExchangeArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run_currency_exchange(
+    arguments: &CurrencyExchangeArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let rates = super::read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;

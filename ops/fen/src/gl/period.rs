@@ -2,7 +2,7 @@
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
-use crate::order::{CommandOutcome, change_agreement, print_outcome};
+use crate::order::{CommandOutcome, print_outcome, submit_account_action};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_book::agreement::command::AgreementAction;
@@ -56,10 +56,10 @@ impl ReportPeriod {
     }
 
     /// Returns the first and last day of the period, given the month in which business years begin.
-    pub(super) fn days(self, year_start_month: u32) -> Result<(Day, Day), Failure> {
+    pub(super) fn first_and_last_day(self, year_start_month: u32) -> Result<(Day, Day), Failure> {
         match self {
             Self::Year(year) => {
-                let BusinessYear { first, last } = BusinessYear::of(year, year_start_month)?;
+                let BusinessYear { first, last } = BusinessYear::starting_in(year, year_start_month)?;
                 Ok((first, last))
             }
             Self::Months { first, last } | Self::Span(BusinessYear { first, last }) => Ok((first, last)),
@@ -69,7 +69,7 @@ impl ReportPeriod {
 
 /// Closes all value dates through the given day.
 pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<CommandOutcome, Failure> {
-    change_agreement(connection, 0, AgreementAction::ClosePeriod { through })
+    submit_account_action(connection, 0, AgreementAction::ClosePeriod { through })
 }
 
 /// Reopen a closed month, quarter or year, and all later ones, to backdated entries.
@@ -90,13 +90,14 @@ pub(super) struct ReopenPeriodArguments {
 }
 
 /// Runs `fen gl reopen`.
-pub(super) fn reopen(arguments: &ReopenPeriodArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn reopen_period(arguments: &ReopenPeriodArguments, json: bool) -> Result<Exit, Failure> {
     // Only a year depends on the chart, which specifies its first month.
     let needs_chart = matches!(arguments.period, ReportPeriod::Year(_)) && arguments.charted.chart.exists();
     let year_start_month = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
-    let (first, _) = arguments.period.days(year_start_month)?;
+    let (first, _) = arguments.period.first_and_last_day(year_start_month)?;
     let connection = arguments.charted.books.open()?;
-    let outcome = change_agreement(connection.as_ref(), 0, AgreementAction::ReopenPeriod { from: first })?;
+    let outcome =
+        submit_account_action(connection.as_ref(), 0, AgreementAction::ReopenPeriod { from: first })?;
     print_outcome(
         &outcome,
         &[],
@@ -113,14 +114,14 @@ mod tests {
     fn months_quarters_and_years_are_parsed() {
         let days = |text| {
             ReportPeriod::parse(text)
-                .map(|period| period.days(1).unwrap())
+                .map(|period| period.first_and_last_day(1).unwrap())
                 .map(|(first, last)| format!("{first} {last}"))
         };
         assert_eq!(days("2026-02").unwrap(), "2026-02-01 2026-02-28");
         assert_eq!(days("2026-Q4").unwrap(), "2026-10-01 2026-12-31");
         assert_eq!(days("2026").unwrap(), "2026-01-01 2026-12-31");
         assert_eq!(days("2026-04..2027-03").unwrap(), "2026-04-01 2027-03-31");
-        let from_april = ReportPeriod::parse("2026").unwrap().days(4).unwrap();
+        let from_april = ReportPeriod::parse("2026").unwrap().first_and_last_day(4).unwrap();
         assert_eq!(from_april, ["2026-04-01", "2027-03-31"].map(|day| Day::parse(day).unwrap()).into());
         for text in ["2027-03..2026-04", "2026-13", "2026-Q5", "2026-Q0", "November", "2026-11-01", ""] {
             assert!(ReportPeriod::parse(text).unwrap_err().contains("2026-Q4"), "{text}");

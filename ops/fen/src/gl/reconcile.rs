@@ -63,7 +63,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             account = print::format_id(arguments.account),
             ledger = print::currency(ledger)
         );
-        return Err(Failure::rejected(message).help(text!("cli-gl-specify-nostro-account-for-that-currency")));
+        return Err(
+            Failure::rejected(message).with_help(text!("cli-gl-specify-nostro-account-for-that-currency"))
+        );
     }
     let reconciled =
         reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
@@ -125,13 +127,13 @@ fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> 
     match (parsed, map) {
         (Ok(parsed), _) => Ok(parsed),
         (Err(_no_statement), Some(map)) if !bank_statement::has_known_format(&bytes) => {
-            Ok(fen_import::statements(path, map, &crate::progress::import_bars())?)
+            Ok(fen_import::read_statements(path, map, &crate::progress::import_bars())?)
         }
         (Err(message), _) => {
             let failure = Failure::rejected(format!("{}: {message}", path.display()));
             let is_other = !bank_statement::has_known_format(&bytes);
             let help = text!("cli-gl-for-csv-add-map-map-toml");
-            Err(if is_other { failure.help(help) } else { failure })
+            Err(if is_other { failure.with_help(help) } else { failure })
         }
     }
 }
@@ -157,14 +159,13 @@ fn select_account(
     } else if selected.iter().any(is_other) {
         let message = translate!("cli-gl-statements-are-for-several-accounts", names = names.join(", "));
         let last = print::shell_quote(names.last().map_or("ACCOUNT", String::as_str));
-        return Err(Failure::usage(message).help(translate!("cli-gl-select-one-statement-of", last)));
+        return Err(Failure::usage(message).with_help(translate!("cli-gl-select-one-statement-of", last)));
     }
     if selected.is_empty() {
         let message =
             translate!("cli-gl-there-is-no-statement-for-account", account = requested.unwrap_or_default());
-        return Err(
-            Failure::usage(message).help(translate!("cli-gl-statements-are-for", names = names.join(", ")))
-        );
+        return Err(Failure::usage(message)
+            .with_help(translate!("cli-gl-statements-are-for", names = names.join(", "))));
     }
     let is_ours =
         |statement: &BankStatement| statement.currency.is_none_or(|currency| currency.number() == ledger);
@@ -202,11 +203,11 @@ fn format_text(
     let mut out = translate_line!("cli-gl-from-to-in", first, last, currency, matched);
     if !reconciled.only_theirs.is_empty() {
         out += &(translate_paragraph!("cli-gl-only-on-other-bank-statement") + "\n");
-        out += &print::table(&columns, reconciled.only_theirs.iter().map(theirs));
+        out += &print::render_table(&columns, reconciled.only_theirs.iter().map(theirs));
     }
     if !reconciled.only_ours.is_empty() {
         out += &(translate_paragraph!("cli-gl-only-in-our-ledger") + "\n");
-        out += &print::table(&columns[..3], reconciled.only_ours.iter().map(ours));
+        out += &print::render_table(&columns[..3], reconciled.only_ours.iter().map(ours));
     }
     if !unbooked.is_empty() {
         out += &(translate_paragraph!("cli-gl-skipped-these-are-listed-in-files") + "\n");
@@ -228,7 +229,7 @@ fn format_text(
             Column::Text(text!("cli-gl-why")),
             Column::Text(text!("cli-gl-text")),
         ];
-        out += &print::table(&columns, unbooked.iter().map(row));
+        out += &print::render_table(&columns, unbooked.iter().map(row));
     }
     let mut balances = vec![vec![translate!("cli-gl-our-balance"), money(reconciled.our_balance)]];
     if reconciled.booked_later != 0 {
@@ -239,7 +240,7 @@ fn format_text(
         balances.push(vec![translate!("cli-gl-open-before-this-period"), money(carried)]);
     }
     out.push('\n');
-    out += &print::table(&[Column::Text(""), Column::Number("")], balances);
+    out += &print::render_table(&[Column::Text(""), Column::Number("")], balances);
     for message in missing {
         out.extend(["\n", message, "\n"]);
     }

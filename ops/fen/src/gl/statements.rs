@@ -1,7 +1,7 @@
 //! `fen gl balance-sheet` and `fen gl income`: the financial statements, and the accounts that make up each
 //! amount.
 
-use super::{ChartArguments, money, normal_side_balance};
+use super::{ChartArguments, format_total, normal_side_balance};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use crate::print::{self, Column};
@@ -85,12 +85,12 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
     let rates = shared.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let sheets_of = |day: Day| -> Result<Vec<BalanceSheetReport>, Failure> {
         let balances = match &rates {
-            None => statements::balances(connection.as_ref(), &chart, day)?,
+            None => statements::balance_sheet_totals(connection.as_ref(), &chart, day)?,
             Some(rates) => {
                 foreign_currency::balances_in_functional_currency(connection.as_ref(), &chart, rates, day)?
             }
         };
-        Ok(statements::sheets(&balances, &chart))
+        Ok(statements::build_balance_sheets(&balances, &chart))
     };
     let sheets = sheets_of(*date)?;
     let before = year_before(*date);
@@ -126,7 +126,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
         let help = translate_paragraph!(
             "cli-gl-to-break-down-amount-fen",
             date,
-            charted = shared.charted.arguments()
+            charted = shared.charted.to_command_line()
         );
         title + &sheets + &help
     })?;
@@ -147,26 +147,26 @@ fn year_before(day: Day) -> Day {
 fn format_table(mut rows: Vec<Vec<String>>, headings: Option<&[String; 2]>) -> String {
     let amount_columns = headings.map_or(1, |headings| headings.len());
     if let Some(headings) = headings {
-        rows.insert(0, total("", headings.iter().cloned()));
+        rows.insert(0, total_row("", headings.iter().cloned()));
     }
     let columns = [Column::Text(""); 2].into_iter().chain(vec![Column::Number(""); amount_columns]);
-    print::table(&columns.collect::<Vec<_>>(), rows)
+    print::render_table(&columns.collect::<Vec<_>>(), rows)
 }
 
 fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> String {
     let (sign, amount) = normal_side_balance(kind, sum);
-    format!("{sign}{}", money(ledger, amount))
+    format!("{sign}{}", format_total(ledger, amount))
 }
 
 /// The amounts of one column, keyed by index in the chart.
 type ColumnAmounts<'a> = &'a [(usize, DebitsAndCredits)];
 
-fn amount_at(balances: ColumnAmounts<'_>, index: usize) -> DebitsAndCredits {
+fn column_amount(balances: ColumnAmounts<'_>, index: usize) -> DebitsAndCredits {
     balances.iter().find(|(candidate, _)| *candidate == index).map(|(_, sum)| *sum).unwrap_or_default()
 }
 
 /// Returns the rows for one kind of account, with an amount per column, and adds their totals to `totals`.
-fn rows(
+fn account_rows_of_kind(
     chart: &Chart,
     ledger: u32,
     kind: AccountKind,
@@ -183,8 +183,8 @@ fn rows(
                 if account.branch.is_empty() { String::new() } else { format!(" ({})", account.branch) };
             let mut row = vec![account.number.clone(), account.name.clone() + &branch];
             for (balances, totals) in all.iter().zip(totals.iter_mut()) {
-                let sum = amount_at(balances, index);
-                totals.include(&sum);
+                let sum = column_amount(balances, index);
+                totals.add_totals(&sum);
                 row.push(format_amount(ledger, kind, &sum));
             }
             row
@@ -192,7 +192,7 @@ fn rows(
         .collect()
 }
 
-fn total(name: &str, amounts: impl IntoIterator<Item = String>) -> Vec<String> {
+fn total_row(name: &str, amounts: impl IntoIterator<Item = String>) -> Vec<String> {
     [String::new(), name.to_owned()].into_iter().chain(amounts).collect()
 }
 
@@ -206,27 +206,27 @@ fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<
         sums.iter().map(|sum| format_amount(ledger, kind, sum)).collect()
     };
     let (mut assets, mut liabilities, mut equity) = (none.clone(), none.clone(), none);
-    let mut table = rows(chart, ledger, AccountKind::Asset, &all, &mut assets);
-    table.push(total(text!("cli-gl-assets"), amounts(AccountKind::Asset, &assets)));
+    let mut table = account_rows_of_kind(chart, ledger, AccountKind::Asset, &all, &mut assets);
+    table.push(total_row(text!("cli-gl-assets"), amounts(AccountKind::Asset, &assets)));
     table.push(blank());
-    table.extend(rows(chart, ledger, AccountKind::Liability, &all, &mut liabilities));
-    table.push(total(text!("cli-gl-liabilities"), amounts(AccountKind::Liability, &liabilities)));
+    table.extend(account_rows_of_kind(chart, ledger, AccountKind::Liability, &all, &mut liabilities));
+    table.push(total_row(text!("cli-gl-liabilities"), amounts(AccountKind::Liability, &liabilities)));
     table.push(blank());
-    table.extend(rows(chart, ledger, AccountKind::Equity, &all, &mut equity));
+    table.extend(account_rows_of_kind(chart, ledger, AccountKind::Equity, &all, &mut equity));
     if sheets.iter().any(|sheet| !sheet.result.is_balanced()) {
         let results: Vec<DebitsAndCredits> = sheets.iter().map(|sheet| sheet.result).collect();
-        equity.iter_mut().zip(&results).for_each(|(equity, result)| equity.include(result));
-        table.push(total(text!("cli-gl-result-not-closed-yet"), amounts(AccountKind::Equity, &results)));
+        equity.iter_mut().zip(&results).for_each(|(equity, result)| equity.add_totals(result));
+        table.push(total_row(text!("cli-gl-result-not-closed-yet"), amounts(AccountKind::Equity, &results)));
     }
-    table.push(total(text!("cli-gl-equity"), amounts(AccountKind::Equity, &equity)));
+    table.push(total_row(text!("cli-gl-equity"), amounts(AccountKind::Equity, &equity)));
     table.push(blank());
-    liabilities.iter_mut().zip(&equity).for_each(|(liabilities, equity)| liabilities.include(equity));
-    table.push(total(text!("cli-gl-liabilities-and-equity"), amounts(AccountKind::Equity, &liabilities)));
+    liabilities.iter_mut().zip(&equity).for_each(|(liabilities, equity)| liabilities.add_totals(equity));
+    table.push(total_row(text!("cli-gl-liabilities-and-equity"), amounts(AccountKind::Equity, &liabilities)));
     let net_total = sheets[0].total();
     let summary = if net_total.is_balanced() {
         translate!("cli-gl-assets-equal-liabilities-and-equity")
     } else {
-        translate!("cli-gl-they-differ-by", net_total = money(ledger, net_total.net().1))
+        translate!("cli-gl-they-differ-by", net_total = format_total(ledger, net_total.net_balance().1))
     };
     format!("\n{}\n\n{}\n{summary}\n", print::currency(ledger), format_table(table, headings))
 }
@@ -247,11 +247,14 @@ fn sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
 }
 
 /// Runs `fen gl income`.
-pub(super) fn income(arguments: &IncomeStatementArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn show_income_statement(
+    arguments: &IncomeStatementArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let IncomeStatementArguments { from, to, shared } = arguments;
     if from > to {
         return Err(Failure::usage(translate!("cli-gl-from-is-after-to", from, to))
-            .help(text!("cli-gl-specify-first-day")));
+            .with_help(text!("cli-gl-specify-first-day")));
     }
     let chart = shared.charted.read()?;
     let connection = shared.charted.books.open()?;
@@ -267,7 +270,7 @@ pub(super) fn income(arguments: &IncomeStatementArguments, json: bool) -> Result
     let rates = shared.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let balances_for = |days: (Day, Day)| -> Result<ChartTotals, Failure> {
         Ok(match &rates {
-            None => statements::income(connection.as_ref(), &chart, days.0, days.1)?,
+            None => statements::income_statement_totals(connection.as_ref(), &chart, days.0, days.1)?,
             Some(rates) => {
                 foreign_currency::income_in_functional_currency(connection.as_ref(), &chart, rates, days)?
             }
@@ -307,7 +310,12 @@ pub(super) fn income(arguments: &IncomeStatementArguments, json: bool) -> Result
     let footer = if ledgers.is_empty() {
         translate_paragraph!("cli-gl-there-was-no-income-and-no-expense")
     } else {
-        translate_paragraph!("cli-gl-to-break-down-amount", from, to, charted = shared.charted.arguments())
+        translate_paragraph!(
+            "cli-gl-to-break-down-amount",
+            from,
+            to,
+            charted = shared.charted.to_command_line()
+        )
     };
     print_stdout(&(out + &footer))?;
     Ok(Exit::Done)
@@ -317,9 +325,9 @@ pub(super) fn income(arguments: &IncomeStatementArguments, json: bool) -> Result
 fn net_profit_or_loss(balances: &[(usize, DebitsAndCredits)]) -> (bool, Total) {
     let mut net_total = DebitsAndCredits::default();
     for (_, sum) in balances {
-        net_total.include(sum);
+        net_total.add_totals(sum);
     }
-    let (side, amount) = net_total.net();
+    let (side, amount) = net_total.net_balance();
     (side != PostingSide::Credit && amount != Total::default(), amount)
 }
 
@@ -335,8 +343,8 @@ fn format_income(
         [(AccountKind::Income, text!("cli-gl-income")), (AccountKind::Expense, text!("cli-gl-expense"))]
     {
         let mut totals = vec![DebitsAndCredits::default(); all.len()];
-        table.extend(rows(chart, ledger, kind, all, &mut totals));
-        table.push(total(name, totals.iter().map(|sum| format_amount(ledger, kind, sum))));
+        table.extend(account_rows_of_kind(chart, ledger, kind, all, &mut totals));
+        table.push(total_row(name, totals.iter().map(|sum| format_amount(ledger, kind, sum))));
         table.push(vec![String::new(); all.len() + 2]);
     }
     let results: Vec<(bool, Total)> = all.iter().map(|balances| net_profit_or_loss(balances)).collect();
@@ -345,9 +353,9 @@ fn format_income(
     // A loss in a profit row, or vice versa, gets a minus sign.
     let amount = |(is_loss, amount): &(bool, Total)| {
         let is_other = *is_loss != is_loss_row && *amount != Total::default();
-        format!("{}{}", if is_other { "-" } else { "" }, money(ledger, *amount))
+        format!("{}{}", if is_other { "-" } else { "" }, format_total(ledger, *amount))
     };
-    table.push(total(name, results.iter().map(amount)));
+    table.push(total_row(name, results.iter().map(amount)));
     format!("\n{}\n\n{}", print::currency(ledger), format_table(table, headings))
 }
 
@@ -368,7 +376,7 @@ fn print_chart_account_detail(
 ) -> Result<Exit, Failure> {
     let (found, has_more) = statements::drill_down(connection, chart, number, (first, last), shared.limit)?;
     let from = first.map_or_else(String::new, |first| format!(" --from {first}"));
-    let location_arguments = shared.charted.books.arguments();
+    let location_arguments = shared.charted.books.to_shell_arguments();
     let command = |source_account: &DrillDownAccount| {
         let by_value = if source_account.has_late_entries { " --by value" } else { "" };
         format!(
@@ -376,7 +384,7 @@ fn print_chart_account_detail(
             print::format_id(source_account.account.id.get())
         )
     };
-    let index = chart.with_number(number).next().map(|(index, _)| index).unwrap_or_default();
+    let index = chart.accounts_with_number(number).next().map(|(index, _)| index).unwrap_or_default();
     let kind = chart.accounts[index].kind;
     if json {
         let line = |source_account: &DrillDownAccount| {
@@ -417,7 +425,7 @@ fn print_chart_account_detail(
     out += &if found.is_empty() {
         translate_line!("cli-common-nothing-was-booked")
     } else {
-        print::table(&columns, found.iter().map(row))
+        print::render_table(&columns, found.iter().map(row))
     };
     if found.iter().any(|source_account| source_account.was_closed) {
         out += &translate_line!("cli-gl-year-was-closed-in-this-period");

@@ -62,7 +62,7 @@ fn parse_voucher_line(text: &str) -> Result<(u128, String), String> {
 }
 
 /// Runs `fen gl post`.
-pub(super) fn post(arguments: &PostVoucherArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn post_voucher(arguments: &PostVoucherArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let (mut lines, mut currency) = (Vec::new(), None);
     for (side, entered) in [(PostingSide::Debit, &arguments.debit), (PostingSide::Credit, &arguments.credit)]
@@ -96,11 +96,11 @@ pub(super) fn post(arguments: &PostVoucherArguments, json: bool) -> Result<Exit,
     let message = translate!("cli-voucher-posted", id = print::format_id(id), lines = lines.len(), amount);
     let entry = Voucher { id, ledger, lines, narrative: arguments.narrative.clone() };
     let file = customer::customer_file_of_ledger(&arguments.books)?;
-    let outcome = require_success(voucher::post(books.as_ref(), Some(file.as_ref()), &entry)?)?;
+    let outcome = require_success(voucher::post_voucher(books.as_ref(), Some(file.as_ref()), &entry)?)?;
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-fn to_text(posted: &PostedVoucher) -> String {
+fn format_posted_voucher(posted: &PostedVoucher) -> String {
     let Voucher { id, ledger, lines, narrative } = &posted.voucher;
     let row = |line: &VoucherLine| {
         let on =
@@ -118,14 +118,15 @@ fn to_text(posted: &PostedVoucher) -> String {
     } else {
         translate_line!("cli-voucher-heading", id, date, narrative)
     };
-    heading + &print::table(&columns, lines.iter().map(row))
+    heading + &print::render_table(&columns, lines.iter().map(row))
 }
 
 /// Runs `fen gl vouchers`.
-pub(super) fn list(arguments: &ListVouchersArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn list_vouchers(arguments: &ListVouchersArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let file = customer::customer_file_of_ledger(&arguments.books)?;
-    let vouchers = voucher::list(books.as_ref(), Some(file.as_ref()), arguments.first, arguments.last)?;
+    let vouchers =
+        voucher::list_vouchers(books.as_ref(), Some(file.as_ref()), arguments.first, arguments.last)?;
     print_stdout(&if json {
         to_json_line(
             &json!({"vouchers": vouchers.iter().map(PostedVoucher::to_json).collect::<Vec<Value>>()}),
@@ -133,7 +134,7 @@ pub(super) fn list(arguments: &ListVouchersArguments, json: bool) -> Result<Exit
     } else if vouchers.is_empty() {
         translate_line!("cli-voucher-none")
     } else {
-        vouchers.iter().map(to_text).collect::<Vec<_>>().join("\n")
+        vouchers.iter().map(format_posted_voucher).collect::<Vec<_>>().join("\n")
     })?;
     Ok(Exit::Done)
 }

@@ -2,11 +2,11 @@
 //! another language, the texts are replaced before parsing, and the few that `clap` adds itself are replaced
 //! afterwards.
 
-use super::{IN_ENGLISH, language};
+use super::{IN_ENGLISH, output_language};
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorFormatter, ErrorKind};
 use clap::{Arg, Command, Parser};
-use fen_messages::{Language, ids};
+use fen_messages::{Language, message_ids};
 use std::error::Error;
 use std::num::{IntErrorKind, ParseIntError};
 use std::sync::atomic::Ordering;
@@ -48,11 +48,11 @@ pub(super) const STAFF_COMMANDS: [&str; 30] = [
 
 /// Parses the command line, like [`Parser::parse`].
 pub(crate) fn parse<T: Parser>() -> T {
-    let language = language();
+    let language = output_language();
     if language == Language::English {
         return T::parse();
     }
-    let mut command = translate_command(T::command(), "help", &mut |id, _english| language.find(id));
+    let mut command = translate_command(T::command(), "help", &mut |id, _english| language.find_message(id));
     let parsed = command.try_get_matches_from_mut(std::env::args_os());
     let parsed = parsed.and_then(|mut matches| {
         let is_for_staff = matches.subcommand_name().is_some_and(|name| STAFF_COMMANDS.contains(&name));
@@ -60,7 +60,7 @@ pub(crate) fn parse<T: Parser>() -> T {
         IN_ENGLISH.store(!is_for_staff, Ordering::Relaxed);
         Ok(arguments)
     });
-    parsed.unwrap_or_else(|error| exit_with(&error, &command))
+    parsed.unwrap_or_else(|error| print_clap_error_and_exit(&error, &command))
 }
 
 /// An error formatter that prints a translated `clap` message.
@@ -76,7 +76,7 @@ impl ErrorFormatter for TranslatedFormatter {
 }
 
 /// Prints help or a usage error to the same stream and in the same style as `clap`, then exits.
-fn exit_with(error: &clap::Error, command: &Command) -> ! {
+fn print_clap_error_and_exit(error: &clap::Error, command: &Command) -> ! {
     let is_help = [ErrorKind::DisplayHelp, ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand];
     let text = if error.kind() == ErrorKind::DisplayVersion {
         error.exit()
@@ -93,8 +93,8 @@ fn exit_with(error: &clap::Error, command: &Command) -> ! {
 
 /// Translates the texts that `clap` generates itself.
 fn translate_clap_texts(text: &str) -> String {
-    ids(Language::English, "cli-clap").iter().fold(text.to_owned(), |text, id| {
-        match (Language::English.find(id), language().find(id)) {
+    message_ids(Language::English, "cli-clap").iter().fold(text.to_owned(), |text, id| {
+        match (Language::English.find_message(id), output_language().find_message(id)) {
             (Some(english), Some(translation)) => text.replace(english, translation),
             _ => text,
         }
@@ -103,9 +103,11 @@ fn translate_clap_texts(text: &str) -> String {
 
 /// Translates the help of option values in the rendered text, since it cannot be replaced beforehand.
 fn translate_value_help(text: String, command: &Command) -> String {
-    value_help(command, "help").into_iter().fold(text, |text, (id, english)| match language().find(&id) {
-        Some(translation) => text.replace(&english, translation),
-        None => text,
+    value_help(command, "help").into_iter().fold(text, |text, (id, english)| {
+        match output_language().find_message(&id) {
+            Some(translation) => text.replace(&english, translation),
+            None => text,
+        }
     })
 }
 
@@ -115,7 +117,8 @@ pub(super) fn value_help(command: &Command, parent: &str) -> Vec<(String, String
     let mut found = Vec::new();
     for argument in command.get_arguments() {
         for value in argument.get_possible_values() {
-            let id = format!("{id}.value-{}-{}", argument_key(argument), key(value.get_name()));
+            let id =
+                format!("{id}.value-{}-{}", argument_key(argument), to_message_id_segment(value.get_name()));
             found.extend(value.get_help().map(|help| (id, help.to_string())));
         }
     }
@@ -242,10 +245,10 @@ pub(super) fn translate_command(mut command: Command, parent: &str, look_up: Hel
 /// Returns the name that the help shows for an argument: the long option, or else the value name.
 fn argument_key(argument: &Arg) -> String {
     let value_name = || Some(argument.get_value_names()?.first()?.as_str());
-    key(argument.get_long().or_else(value_name).unwrap_or(argument.get_id().as_str()))
+    to_message_id_segment(argument.get_long().or_else(value_name).unwrap_or(argument.get_id().as_str()))
 }
 
 /// Replaces the characters that an id cannot contain.
-fn key(name: &str) -> String {
+fn to_message_id_segment(name: &str) -> String {
     name.replace(|character: char| !character.is_ascii_alphanumeric(), "-")
 }

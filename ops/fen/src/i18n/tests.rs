@@ -6,7 +6,7 @@ use crate::Cli;
 use clap::{Command, CommandFactory as _};
 use fen_book::loan::product_status::ProductStatus;
 use fen_deposits::DepositStatus;
-use fen_messages::{Language, ids};
+use fen_messages::{Language, message_ids};
 use fen_terms::TermsStatus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -47,13 +47,13 @@ const STAFF_MODULES: [&str; 30] = [
 ];
 
 /// A string literal in the source, with the code that precedes it.
-struct Literal {
+struct SourceStringLiteral {
     before: String,
     text: String,
 }
 
 /// Returns the value of a string literal.
-fn unescaped(literal: &str) -> String {
+fn unescape_literal(literal: &str) -> String {
     let (mut out, mut rest) = (String::new(), literal.chars());
     while let Some(character) = rest.next() {
         match (character, character == '\\') {
@@ -70,7 +70,7 @@ fn unescaped(literal: &str) -> String {
 }
 
 /// Returns all string literals of a source file, except those in comments, attributes and tests.
-fn string_literals(source: &str) -> Vec<Literal> {
+fn string_literals(source: &str) -> Vec<SourceStringLiteral> {
     let source = source.split("\n#[cfg(test)]\nmod tests").next().unwrap();
     let (mut found, mut offset, mut attribute) = (Vec::new(), 0, 0_i32);
     while let Some(character) = source[offset..].chars().next() {
@@ -93,7 +93,7 @@ fn string_literals(source: &str) -> Vec<Literal> {
             if attribute == 0 {
                 let before = source[..offset].trim_end().chars().rev().take(60).collect::<Vec<char>>();
                 let before = before.into_iter().rev().collect();
-                found.push(Literal { before, text: unescaped(&rest[1..end]) });
+                found.push(SourceStringLiteral { before, text: unescape_literal(&rest[1..end]) });
             }
             offset += end + 1;
         } else {
@@ -121,11 +121,11 @@ fn is_sentence(text: &str) -> bool {
     words.windows(2).any(|pair| is_word(pair[0]) && is_word(pair[1]))
 }
 
-fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
+fn collect_source_files(directory: &Path, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            sources(&path, found);
+            collect_source_files(&path, found);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             found.push(path);
         }
@@ -133,12 +133,12 @@ fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
 }
 
 /// Returns the languages other than English.
-fn translations() -> impl Iterator<Item = Language> {
+fn non_english_languages() -> impl Iterator<Item = Language> {
     Language::ALL.into_iter().filter(|language| *language != Language::English)
 }
 
 /// Returns whether a literal in a staff module is English text that belongs in the catalogue.
-fn needs_translation(Literal { before, text }: &Literal) -> bool {
+fn needs_translation(SourceStringLiteral { before, text }: &SourceStringLiteral) -> bool {
     let follows_call = |calls: &[&str]| calls.iter().any(|call| before.ends_with(call));
     let is_column_header = follows_call(&["Column::Text(", "Column::Number("]);
     // Commands for copy and paste are built with `format!` and not translated.
@@ -150,7 +150,7 @@ fn needs_translation(Literal { before, text }: &Literal) -> bool {
 fn staff_commands_have_no_inline_text() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let (mut files, mut inline) = (Vec::new(), Vec::new());
-    sources(&source, &mut files);
+    collect_source_files(&source, &mut files);
     for file in files {
         let module = file.strip_prefix(&source).unwrap().with_extension("");
         if STAFF_MODULES.iter().any(|known| module.starts_with(known)) {
@@ -182,15 +182,19 @@ fn help_of_staff_commands_is_translated() {
     );
     let staff_commands = STAFF_COMMANDS.iter().map(|name| root.find_subcommand(name).unwrap().clone());
     required.extend(help_texts(&Command::new("fen").subcommands(staff_commands)));
-    for language in translations() {
-        let missing: Vec<_> = required.iter().filter(|(id, _)| language.find(id).is_none()).collect();
-        let unused: Vec<_> = ids(language, "help").into_iter().filter(|id| !all.contains_key(id)).collect();
+    for language in non_english_languages() {
+        let missing: Vec<_> = required.iter().filter(|(id, _)| language.find_message(id).is_none()).collect();
+        let unused: Vec<_> =
+            message_ids(language, "help").into_iter().filter(|id| !all.contains_key(id)).collect();
         assert!(missing.is_empty() && unused.is_empty(), "missing: {missing:#?}\nunused: {unused:#?}");
         for (id, english) in &required {
             // A remark may follow an example after several spaces.
             let examples = english.lines().filter(|line| line.starts_with("  fen "));
             for example in examples.filter_map(|line| line.trim().split("   ").next()) {
-                assert!(language.find(id).unwrap().contains(example), "{id} lacks the example {example}");
+                assert!(
+                    language.find_message(id).unwrap().contains(example),
+                    "{id} lacks the example {example}"
+                );
             }
         }
     }
@@ -204,17 +208,19 @@ fn remedies_for_invalid_terms_are_translated() {
     let with_help = products.chain(loans).chain(deposits).filter(|(_, _, help)| !help.is_empty());
     let expected: BTreeSet<_> =
         with_help.map(|(subject, status, _)| format!("terms-remedy-{subject}-{status}")).collect();
-    for language in translations() {
-        assert_eq!(ids(language, "terms-remedy").into_iter().collect::<BTreeSet<_>>(), expected);
+    for language in non_english_languages() {
+        assert_eq!(message_ids(language, "terms-remedy").into_iter().collect::<BTreeSet<_>>(), expected);
     }
 }
 
 #[test]
 fn rejections_with_a_remedy_are_translated() {
-    for language in translations() {
-        for id in ids(language, "cli-remedy") {
+    for language in non_english_languages() {
+        for id in message_ids(language, "cli-remedy") {
             let status = id.trim_start_matches("cli-remedy-");
-            let message = language.by_code("cli-status", status).or(language.by_code("status", status));
+            let message = language
+                .message_for_code("cli-status", status)
+                .or(language.message_for_code("status", status));
             assert!(message.is_some(), "{}: {status}", language.tag());
         }
     }

@@ -3,7 +3,7 @@
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
 use crate::progress::import_bars;
-use fen_import::{MappingDraft, MappingPreview, preview};
+use fen_import::{MappingDraft, MappingPreview, preview_mapping};
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
@@ -14,13 +14,15 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     let is_interactive = !json && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let mut draft = MappingDraft::infer(file, display_path)?;
     if is_interactive && draft.ledger_is_unknown() {
-        draft.set_currency(&prompt("Currency of the amounts (three-letter code, such as EUR)? ")?)?;
+        draft
+            .set_currency(&prompt_for_line("Currency of the amounts (three-letter code, such as EUR)? ")?)?;
     }
-    let text = draft.mapping();
+    let text = draft.render_mapping();
     let unknown = draft.ledger_is_unknown();
     // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
-    let MappingPreview { rows, warnings: preview_warnings, error } = preview(file, &readable, &import_bars());
+    let MappingPreview { rows, warnings: preview_warnings, error } =
+        preview_mapping(file, &readable, &import_bars());
     let error = error.map(|error| Failure::from(error).to_string());
     let currency =
         unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
@@ -50,7 +52,7 @@ fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> Str
             Column::Text("key"),
         ];
         out.push_str("\nThe first rows with this mapping (positive amounts credit the account):\n");
-        out.push_str(&print::table(&columns, rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>()));
+        out.push_str(&print::render_table(&columns, rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>()));
     }
     for warning in warnings {
         writeln!(out, "check: {warning}").expect("writing to a string cannot fail");
@@ -65,7 +67,7 @@ fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> Str
     out
 }
 
-fn prompt(question: &str) -> Result<String, Failure> {
+fn prompt_for_line(question: &str) -> Result<String, Failure> {
     let io_failure = |error| Failure::unreachable(format!("cannot read the input: {error}"));
     eprint!("{question}");
     std::io::stderr().flush().map_err(io_failure)?;
@@ -77,7 +79,7 @@ fn prompt(question: &str) -> Result<String, Failure> {
 /// Saves the mapping next to the file if the user confirms. Never overwrites an existing file.
 fn offer_to_save(file: &Path, text: &str) -> Result<(), Failure> {
     let path = file.with_extension("toml");
-    let input = prompt(&format!("Save this mapping as {}? [y/N] ", path.display()))?;
+    let input = prompt_for_line(&format!("Save this mapping as {}? [y/N] ", path.display()))?;
     if !input.eq_ignore_ascii_case("y") && !input.eq_ignore_ascii_case("yes") {
         return Ok(());
     }

@@ -11,7 +11,7 @@ use serde_json::json;
 use std::fmt::Write as _;
 
 /// The summary of an import with a mapping.
-pub(super) struct Summary<'a> {
+pub(super) struct MappedImportSummary<'a> {
     /// The name of the file or files.
     pub(super) file: &'a str,
     /// The ledger's location, or `None` for a dry run in memory.
@@ -54,9 +54,9 @@ struct BalancesJson {
     below_zero: u64,
 }
 
-impl Summary<'_> {
+impl MappedImportSummary<'_> {
     /// Serializes the summary as one line of JSON.
-    pub(crate) fn json(&self) -> Result<String, Failure> {
+    pub(crate) fn to_json(&self) -> Result<String, Failure> {
         let balance_counts = self.outcome.balance_counts;
         let json = SummaryJson {
             file: self.file.to_owned(),
@@ -149,7 +149,7 @@ impl Summary<'_> {
             ));
         }
         let columns = [Column::Text(""), Column::Number(""), Column::Text("")];
-        out.push_str(&print::table(&columns, rows));
+        out.push_str(&print::render_table(&columns, rows));
         for SkippedLine { line, text } in &self.outcome.skipped_lines {
             writeln!(out, "line {line} is not a data row and was skipped: {text}")?;
         }
@@ -185,7 +185,7 @@ impl Summary<'_> {
             ];
             std::iter::once(row.row.to_string()).chain(texts.map(str::to_owned)).collect()
         });
-        out.push_str(&print::table(&columns, rows));
+        out.push_str(&print::render_table(&columns, rows));
         let more = self.outcome.balance_counts.breaks.saturating_sub(self.outcome.breaks.len() as u64);
         if more > 0 {
             writeln!(out, "  and {} more in the report", count(more))?;
@@ -204,7 +204,7 @@ impl Summary<'_> {
         let rows = rows.map(|row| {
             vec![row.row.to_string(), row.line.to_string(), row.key.to_string(), row.status.to_owned()]
         });
-        out.push_str(&print::table(&columns, rows));
+        out.push_str(&print::render_table(&columns, rows));
         if self.outcome.posted.rejected > 0 {
             writeln!(
                 out,

@@ -1,7 +1,7 @@
 //! `fen loan prepay`, `charge`, `waive`, `settle`, `reschedule` and `sell`: operations that change a loan's schedule or
 //! the amount owed.
 
-use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, ledger_of, send_event};
+use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, fetch_loan_ledger_code, send_event};
 use super::pricing::require_accepted;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -45,7 +45,7 @@ enum LoanChargeKind {
 }
 
 impl LoanChargeKind {
-    const fn to_kind(self) -> ChargeKind {
+    const fn to_charge_kind(self) -> ChargeKind {
         match self {
             Self::Fee => ChargeKind::Fee,
             Self::Penalty => ChargeKind::Penalty,
@@ -185,16 +185,16 @@ pub(crate) struct SellLoanArguments {
 }
 
 /// Runs `fen loan prepay`.
-pub(crate) fn prepay(arguments: &PrepayLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn prepay_loan(arguments: &PrepayLoanArguments, json: bool) -> Result<Exit, Failure> {
     let PrepayLoanArguments { sum, from, event } = arguments;
     let action = |amount| LoanAction::Prepay { account_id: input::payer_account_id(*from), amount };
     sum.send(event, action, |sum, loan| translate!("cli-loan-repaid-of-loan-early", sum, loan), json)
 }
 
 /// Runs `fen loan charge`.
-pub(crate) fn charge(arguments: &ChargeLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn charge_loan(arguments: &ChargeLoanArguments, json: bool) -> Result<Exit, Failure> {
     let ChargeLoanArguments { sum, kind, due_on, event } = arguments;
-    let kind = kind.to_kind();
+    let kind = kind.to_charge_kind();
     let action = |amount| input::charge_action(kind, amount, *due_on, event.on);
     sum.send(
         event,
@@ -207,7 +207,7 @@ pub(crate) fn charge(arguments: &ChargeLoanArguments, json: bool) -> Result<Exit
 }
 
 /// Runs `fen loan waive`.
-pub(crate) fn waive(arguments: &WaiveDebtArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run_loan_waiver(arguments: &WaiveDebtArguments, json: bool) -> Result<Exit, Failure> {
     let kind = match arguments.kind {
         WaivedKind::Fee => ChargeKind::Fee,
         WaivedKind::Penalty => ChargeKind::Penalty,
@@ -229,14 +229,14 @@ fn waive_debt(arguments: &WaiveDebtArguments, kind: WaivedDebtKind, json: bool) 
 }
 
 /// Runs `fen loan settle`.
-pub(crate) fn settle(arguments: &SettleLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn settle_loan(arguments: &SettleLoanArguments, json: bool) -> Result<Exit, Failure> {
     let SettleLoanArguments { sum, from, event } = arguments;
     let action = |amount| LoanAction::Settle { account_id: input::payer_account_id(*from), amount };
     sum.send(event, action, |sum, loan| translate!("cli-loan-settled", sum, loan), json)
 }
 
 /// Prints a loan as a rescheduling would leave it.
-fn preview(
+fn print_reschedule_preview(
     connection: &dyn Connection,
     request: ReschedulePreviewRequest,
     json: bool,
@@ -248,19 +248,19 @@ fn preview(
     if json {
         print_stdout(&to_json_line(&loan)?)?;
     } else {
-        let table = super::format_loan(&loan, ledger_of(connection, &loan)?);
+        let table = super::format_loan(&loan, fetch_loan_ledger_code(connection, &loan)?);
         print_stdout(&format!("{}\n{table}", text!("cli-loan-preview")))?;
     }
     Ok(Exit::Done)
 }
 
 /// Runs `fen loan reschedule`.
-pub(crate) fn reschedule(arguments: &RescheduleLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     fetch_loan(connection.as_ref(), arguments.loan)?;
     let change = order::Reschedule {
         shift: input::due_date_shift(arguments.due, arguments.to)?,
-        rate: arguments.rate.as_deref().map(|rate| input::percent("rate", rate)).transpose()?,
+        rate: arguments.rate.as_deref().map(|rate| input::parse_percent_field("rate", rate)).transpose()?,
         periods: arguments.periods,
         first_due_on: arguments.first_due_on.map(business_date),
         period: None,
@@ -269,7 +269,7 @@ pub(crate) fn reschedule(arguments: &RescheduleLoanArguments, json: bool) -> Res
     if arguments.preview {
         let request =
             ReschedulePreviewRequest { loan_id: arguments.loan, effective_on: arguments.event.on, change };
-        return preview(connection.as_ref(), request, json);
+        return print_reschedule_preview(connection.as_ref(), request, json);
     }
     let action = LoanAction::Reschedule(change);
     let name = print::format_id(arguments.loan);
@@ -278,12 +278,13 @@ pub(crate) fn reschedule(arguments: &RescheduleLoanArguments, json: bool) -> Res
 }
 
 /// Runs `fen loan sell`.
-pub(crate) fn sell(arguments: &SellLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn sell_loan(arguments: &SellLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     let (loan, owner) = (fetch_loan(connection.as_ref(), arguments.loan)?, arguments.buyer);
     let action = match &arguments.price {
         Some(price) => {
-            let price = Amount::new(parse_amount(price, ledger_of(connection.as_ref(), &loan)?)?);
+            let price =
+                Amount::new(parse_amount(price, fetch_loan_ledger_code(connection.as_ref(), &loan)?)?);
             LoanAction::SellAt { owner, price }
         }
         None => LoanAction::Sell { owner },

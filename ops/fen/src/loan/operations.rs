@@ -148,7 +148,8 @@ impl LoanAmount {
         json: bool,
     ) -> Result<Exit, Failure> {
         let connection = options.open()?;
-        let ledger = ledger_of(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
+        let ledger =
+            fetch_loan_ledger_code(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
         let minor = parse_amount(&self.amount, ledger)?;
         let message = message(&format_money(ledger, minor), &print::format_id(self.loan));
         send_event(connection.as_ref(), (self.loan, options), action(Amount::new(minor)), &message, json)
@@ -181,7 +182,10 @@ pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<Loan
 }
 
 /// Returns a loan's currency, taken from its account.
-pub(super) fn ledger_of(connection: &dyn Connection, loan: &LoanResponse) -> Result<u32, Failure> {
+pub(super) fn fetch_loan_ledger_code(
+    connection: &dyn Connection,
+    loan: &LoanResponse,
+) -> Result<u32, Failure> {
     Ok(require_account(connection, parse_id_or_iban(&loan.account_id).map_err(Failure::unreachable)?)?
         .ledger
         .get())
@@ -196,17 +200,17 @@ fn check_first_business_date(on: Day) -> Result<(), Failure> {
     };
     let before = on.plus_days(-1).unwrap_or(on);
     Err(Failure::rejected(i18n::render(&reason))
-        .help(translate!("cli-loan-check-year-if-it-is-correct-set", before)))
+        .with_help(translate!("cli-loan-check-year-if-it-is-correct-set", before)))
 }
 
 /// Runs `fen loan disburse`.
-pub(crate) fn disburse(arguments: &DisburseLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     if connection.day_end_status()?.business_date.is_none() {
         let Some(on) = arguments.event.on else {
             return Err(Failure::usage(text!("cli-common-ledger-has-no-business-date-yet"))
-                .help(text!("cli-loan-specify-date-with-on-date")));
+                .with_help(text!("cli-loan-specify-date-with-on-date")));
         };
         check_first_business_date(on)?;
     }
@@ -217,7 +221,7 @@ pub(crate) fn disburse(arguments: &DisburseLoanArguments, json: bool) -> Result<
         None => new_number_in_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
-    let rate = input::rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
+    let rate = input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
     let action =
         input::disbursement_action(arguments.product, arguments.account, minor, rate, arguments.periods);
     let outcome = require_success(submit_loan_event(connection, event, loan, arguments.event.on, action)?)?;
@@ -242,11 +246,11 @@ pub(crate) fn disburse(arguments: &DisburseLoanArguments, json: bool) -> Result<
 }
 
 /// Runs `fen loan repay`.
-pub(crate) fn repay(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
-    let ledger = ledger_of(connection, &before)?;
+    let ledger = fetch_loan_ledger_code(connection, &before)?;
     let sum = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::All,
@@ -257,11 +261,11 @@ pub(crate) fn repay(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, 
     let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
     if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::format_id(arguments.loan);
-        return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name)).help(
+        return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name)).with_help(
             translate!(
                 "cli-loan-fen-loan-shows-next-instalments",
                 loan = name,
-                books = arguments.event.books.arguments()
+                books = arguments.event.books.to_shell_arguments()
             ),
         ));
     }
@@ -310,7 +314,7 @@ pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
-    let ledger = ledger_of(connection, &before)?;
+    let ledger = fetch_loan_ledger_code(connection, &before)?;
     let event = arguments.event.id.unwrap_or_else(new_id);
     let outcome =
         submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff)?;
@@ -334,17 +338,17 @@ pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result
 }
 
 /// Runs `fen loan recover`.
-pub(crate) fn recover(arguments: &LoanRecoveryArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn record_loan_recovery(arguments: &LoanRecoveryArguments, json: bool) -> Result<Exit, Failure> {
     let LoanRecoveryArguments { sum, from, event } = arguments;
     let action = |amount| LoanAction::Recover { account_id: input::payer_account_id(*from), amount };
     sum.send(event, action, |sum, loan| translate!("cli-loan-recovered-on-loan", sum, loan), json)
 }
 
 /// Runs `fen loan refund`.
-pub(crate) fn refund(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let loan = fetch_loan(connection.as_ref(), arguments.loan)?;
-    let ledger = ledger_of(connection.as_ref(), &loan)?;
+    let ledger = fetch_loan_ledger_code(connection.as_ref(), &loan)?;
     let minor = match &arguments.amount {
         Some(text) => parse_amount(text, ledger)?,
         None => loan.overpaid.0.unsigned_abs(),

@@ -1,6 +1,6 @@
 //! `fen loan quote` and `fen loan reprice`: the amount that settles a loan, and new rates for a whole product.
 
-use super::operations::{fetch_loan, ledger_of};
+use super::operations::{fetch_loan, fetch_loan_ledger_code};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
@@ -66,10 +66,10 @@ pub(super) fn require_accepted(status: &str) -> Result<(), Failure> {
 }
 
 /// Runs `fen loan quote`.
-pub(crate) fn quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let connection = connection.as_ref();
-    let ledger = ledger_of(connection, &fetch_loan(connection, arguments.loan)?)?;
+    let ledger = fetch_loan_ledger_code(connection, &fetch_loan(connection, arguments.loan)?)?;
     let request = PayoffQuoteRequest { loan_id: arguments.loan, on: arguments.on };
     let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
@@ -95,7 +95,7 @@ pub(crate) fn quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit
         loan = print::format_id(arguments.loan),
         on = quote.on
     );
-    print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;
+    print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
     Ok(Exit::Done)
 }
 
@@ -105,14 +105,15 @@ impl RepriceLoanArguments {
         let from = self.from;
         match (&self.reference, pricing.floating) {
             (Some(reference), Some(floating)) => {
-                let reference = input::percent("reference", reference)?;
+                let reference = input::parse_percent_field("reference", reference)?;
                 Ok(ProductPricingRules {
                     floating: Some(FloatingRate { reference, from, ..floating }),
                     ..pricing
                 })
             }
             (None, None) => {
-                let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
+                let rate =
+                    input::parse_interest_rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
                 Ok(ProductPricingRules { repricing: rate.map(|rate| Repricing { rate, from }), ..pricing })
             }
             (Some(_), None) => Err(Failure::rejected(text!("cli-loan-product-rate-is-fixed"))),
@@ -122,7 +123,7 @@ impl RepriceLoanArguments {
 }
 
 /// Runs `fen loan reprice`.
-pub(crate) fn reprice(arguments: &RepriceLoanArguments, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn reprice_product(arguments: &RepriceLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let stored = connection.products(vec![arguments.product])?.pop().flatten().ok_or_else(|| {
         Failure::rejected(translate!("cli-common-product-does-not-exist", product = arguments.product))

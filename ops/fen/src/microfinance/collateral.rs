@@ -82,7 +82,7 @@ struct ItemArguments {
 
 impl ItemArguments {
     /// Returns the loan, the owner's account and the item.
-    fn ids(&self, loan: &LoanSecurityResponse) -> (u128, AccountId, u128) {
+    fn loan_owner_and_item_ids(&self, loan: &LoanSecurityResponse) -> (u128, AccountId, u128) {
         (self.secured.loan, AccountId::new(self.owner.unwrap_or(loan.account_id.0)), self.item)
     }
 }
@@ -115,7 +115,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         CollateralCommand::Value(options) => set_collateral_value(options, json),
         CollateralCommand::Pledge { target, amount: text } => {
             let action = |loan: &LoanSecurityResponse| {
-                let (loan_id, owner, collateral_id) = target.ids(loan);
+                let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
                 Ok(MicrofinanceAction::PledgeCollateral { loan_id, owner, collateral_id, amount })
             };
@@ -123,7 +123,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         CollateralCommand::Release(target) => {
             let action = |loan: &LoanSecurityResponse| {
-                let (loan_id, owner, collateral_id) = target.ids(loan);
+                let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
                 Ok(MicrofinanceAction::ReleaseCollateral { loan_id, owner, collateral_id })
             };
             change_security(&target.secured, &action, json)
@@ -141,7 +141,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )
         }
         CollateralCommand::Show(target) => show_security(target, json),
-        CollateralCommand::List(target) => list(target, json),
+        CollateralCommand::List(target) => list_collateral(target, json),
     }
 }
 
@@ -153,23 +153,33 @@ fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> R
     let outcome = send(connection.as_ref(), owner, action)?;
     let items = account_security(connection.as_ref(), owner)?.collateral;
     let item = items.iter().find(|item| item.collateral_id.0 == options.item);
-    print_outcome(&outcome, &[], item.map(|item| describe(ledger, item)).unwrap_or_default().trim_end(), json)
+    print_outcome(
+        &outcome,
+        &[],
+        item.map(|item| format_collateral(ledger, item)).unwrap_or_default().trim_end(),
+        json,
+    )
 }
 
-fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
+fn list_collateral(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let security = account_security(target.books.open()?.as_ref(), target.account)?;
     let text = if json {
         to_json_line(&security.collateral)?
     } else if security.collateral.is_empty() {
         translate_line!("cli-microfinance-no-collateral", account = print::format_id(target.account))
     } else {
-        security.collateral.iter().map(|item| describe(security.ledger, item)).collect::<Vec<_>>().join("\n")
+        security
+            .collateral
+            .iter()
+            .map(|item| format_collateral(security.ledger, item))
+            .collect::<Vec<_>>()
+            .join("\n")
     };
     print_stdout(&text)?;
     Ok(Exit::Done)
 }
 
-fn describe(ledger: u32, item: &CollateralResponse) -> String {
+fn format_collateral(ledger: u32, item: &CollateralResponse) -> String {
     let mut text = translate_line!(
         "cli-microfinance-collateral",
         item = print::format_id(item.collateral_id.0),

@@ -144,7 +144,7 @@ pub(super) fn guarantee_table(ledger: u32, guarantees: &[GuaranteeResponse]) -> 
             [guarantee.amount, guarantee.held, guarantee.called].map(|amount| format_amount(ledger, amount));
         ids.into_iter().chain(amounts).collect::<Vec<String>>()
     });
-    if guarantees.is_empty() { String::new() } else { print::table(&columns, rows) }
+    if guarantees.is_empty() { String::new() } else { print::render_table(&columns, rows) }
 }
 
 /// Formats pledges as a table, which is empty if there are none.
@@ -162,5 +162,5 @@ pub(super) fn pledge_table(ledger: u32, pledges: &[PledgeResponse]) -> String {
         let amounts = [pledge.amount, pledge.cover].map(|amount| format_amount(ledger, amount));
         ids.into_iter().chain(amounts).collect::<Vec<String>>()
     });
-    if pledges.is_empty() { String::new() } else { print::table(&columns, rows) }
+    if pledges.is_empty() { String::new() } else { print::render_table(&columns, rows) }
 }

@@ -83,7 +83,7 @@ struct GuarantorArguments {
 }
 
 impl GuarantorArguments {
-    fn ids(&self) -> (u128, AccountId) {
+    fn loan_and_guarantor_ids(&self) -> (u128, AccountId) {
         (self.secured.loan, AccountId::new(self.guarantor))
     }
 }
@@ -95,7 +95,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     match &arguments.action {
         GuaranteeCommand::Add { target, amount: text } => {
-            let (loan_id, guarantor) = target.ids();
+            let (loan_id, guarantor) = target.loan_and_guarantor_ids();
             let action = |loan: &LoanSecurityResponse| {
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
                 Ok(MicrofinanceAction::AddGuarantee { loan_id, guarantor, amount })
@@ -103,11 +103,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             change_security(&target.secured, &action, json)
         }
         GuaranteeCommand::Call { target, id } => {
-            let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.ids());
+            let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.loan_and_guarantor_ids());
             change(&target.secured, MicrofinanceAction::CallGuarantee { id, loan_id, guarantor })
         }
         GuaranteeCommand::Release(target) => {
-            let (loan_id, guarantor) = target.ids();
+            let (loan_id, guarantor) = target.loan_and_guarantor_ids();
             change(&target.secured, MicrofinanceAction::ReleaseGuarantee { loan_id, guarantor })
         }
         GuaranteeCommand::SetGroup { leader, members } => set_group(leader, members, json),
@@ -119,7 +119,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             MicrofinanceAction::CallGroup { id: id.unwrap_or_else(new_id), loan_id: target.loan },
         ),
         GuaranteeCommand::Show(target) => show_security(target, json),
-        GuaranteeCommand::List(target) => list(target, json),
+        GuaranteeCommand::List(target) => list_guarantees(target, json),
     }
 }
 
@@ -151,7 +151,7 @@ fn describe_group(security: &AccountSecurityResponse) -> String {
     translate!("cli-microfinance-group-members", account, members = members.join(", "))
 }
 
-fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
+fn list_guarantees(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let security = account_security(target.books.open()?.as_ref(), target.account)?;
     let text = if json {
         to_json_line(&json!({"guarantees": security.guarantees, "group_members": security.group_members}))?

@@ -99,26 +99,26 @@ struct DisburseTakingsLoanArguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.action {
-        TakingsLoanCommand::Disburse(options) => disburse(options, json),
+        TakingsLoanCommand::Disburse(options) => disburse_takings_loan(options, json),
         TakingsLoanCommand::Repay { target, amount: text, id } => {
             let connection = target.books.open()?;
             let loan = require_loan(connection.as_ref(), target.loan)?;
             let (id, amount) = (id.unwrap_or_else(new_id), Amount::new(parse_amount(text, loan.ledger)?));
             let action = MicrofinanceAction::Repay { id, loan_id: target.loan, amount };
-            change(connection.as_ref(), (loan.account_id.0, target.loan), action, json)
+            submit_and_print_loan(connection.as_ref(), (loan.account_id.0, target.loan), action, json)
         }
         TakingsLoanCommand::WriteOff(target) => {
             let connection = target.books.open()?;
             let borrower = require_loan(connection.as_ref(), target.loan)?.account_id.0;
             let action = MicrofinanceAction::WriteOff { loan_id: target.loan };
-            change(connection.as_ref(), (borrower, target.loan), action, json)
+            submit_and_print_loan(connection.as_ref(), (borrower, target.loan), action, json)
         }
         TakingsLoanCommand::Show(target) => {
             let loan = require_loan(target.books.open()?.as_ref(), target.loan)?;
-            print_stdout(&if json { to_json_line(&loan)? } else { describe(&loan) })?;
+            print_stdout(&if json { to_json_line(&loan)? } else { format_takings_loan(&loan) })?;
             Ok(Exit::Done)
         }
-        TakingsLoanCommand::List(target) => list(target, json),
+        TakingsLoanCommand::List(target) => list_takings_loans(target, json),
     }
 }
 
@@ -128,7 +128,7 @@ fn require_loan(connection: &dyn Connection, loan: u128) -> Result<TakingsLoanRe
 }
 
 /// Sends an operation and prints the resulting state of the loan.
-fn change(
+fn submit_and_print_loan(
     connection: &dyn Connection,
     (borrower, loan): (u128, u128),
     action: MicrofinanceAction,
@@ -136,10 +136,10 @@ fn change(
 ) -> Result<Exit, Failure> {
     let ids = [("id", action.payment_id().unwrap_or(loan)), ("loan_id", loan)];
     let outcome = send(connection, borrower, action)?;
-    print_outcome(&outcome, &ids, describe(&require_loan(connection, loan)?).trim_end(), json)
+    print_outcome(&outcome, &ids, format_takings_loan(&require_loan(connection, loan)?).trim_end(), json)
 }
 
-fn disburse(options: &DisburseTakingsLoanArguments, json: bool) -> Result<Exit, Failure> {
+fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = options.books.open()?;
     let ledger = require_account(connection.as_ref(), options.account)?.ledger.get();
     let parse =
@@ -163,10 +163,10 @@ fn disburse(options: &DisburseTakingsLoanArguments, json: bool) -> Result<Exit, 
         })?,
     };
     let action = MicrofinanceAction::Disburse { loan_id, product_id: options.product, terms };
-    change(connection.as_ref(), (options.account, loan_id), action, json)
+    submit_and_print_loan(connection.as_ref(), (options.account, loan_id), action, json)
 }
 
-fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
+fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let connection = target.books.open()?;
     require_account(connection.as_ref(), target.account)?;
     let loans = connection.run_report(report_query::AccountTakingsLoans(AccountId::new(target.account)))?;
@@ -175,18 +175,18 @@ fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     } else if loans.is_empty() {
         translate_line!("cli-microfinance-no-loans", account = print::format_id(target.account))
     } else {
-        describe_all(&loans.into_iter().flatten().collect::<Vec<_>>())
+        format_takings_loans(&loans.into_iter().flatten().collect::<Vec<_>>())
     };
     print_stdout(&text)?;
     Ok(Exit::Done)
 }
 
 /// Describes loans, each in a paragraph.
-pub(crate) fn describe_all(loans: &[TakingsLoanResponse]) -> String {
-    loans.iter().map(describe).collect::<Vec<_>>().join("\n")
+pub(crate) fn format_takings_loans(loans: &[TakingsLoanResponse]) -> String {
+    loans.iter().map(format_takings_loan).collect::<Vec<_>>().join("\n")
 }
 
-pub(crate) fn describe(loan: &TakingsLoanResponse) -> String {
+pub(crate) fn format_takings_loan(loan: &TakingsLoanResponse) -> String {
     let ledger = loan.ledger;
     let mut text = translate_line!(
         "cli-microfinance-takings-loan",

@@ -3,11 +3,11 @@
 use crate::encoding::{describe_table_error, with_encoding_remedy};
 use crate::exit::Failure;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
-use fen_credit::{FeatureInput, FeatureKind, FeatureReader, Features, Points, Schema};
+use fen_credit::{FeatureInput, FeatureKind, FeatureReader, FeatureSchema, FeatureValues, Points};
 use fen_json::{Json, parse};
 use fen_tabular::{
-    EncodingError, SeparatorDetector, Separators, Table, TableConfig, TableError, TextEncoding, TextReader,
-    canonical_name, same_name,
+    EncodingError, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TextEncoding,
+    TextReader, canonical_name, same_name,
 };
 use fen_workflows::credit::case::{LineErrors, feature_input};
 use serde::Serialize;
@@ -25,7 +25,7 @@ pub(crate) struct ErrorJson<'a> {
 /// A row of features, with its expected score if a column provides one.
 pub(super) struct FeatureRow {
     pub(super) line: u64,
-    pub(super) features: Result<Features, LineErrors>,
+    pub(super) features: Result<FeatureValues, LineErrors>,
     pub(super) expected: Option<Points>,
 }
 
@@ -53,7 +53,7 @@ impl<'s> FeatureRowReader<'s> {
     pub(super) fn open(
         path: &Path,
         encoding: Option<TextEncoding>,
-        schema: &'s Schema,
+        schema: &'s FeatureSchema,
         extra_columns: ExtraColumns<'s>,
     ) -> Result<Self, Failure> {
         let read_failure = |error| read_error(path.display(), &error);
@@ -73,16 +73,17 @@ impl<'s> FeatureRowReader<'s> {
             row_bytes_max: LINE_SIZE_MAX,
             ..TableConfig::default()
         };
-        let table = Table::open(input, &form).map_err(|error| rejected(describe_table_error(&error)))?;
+        let table =
+            TableReader::open(input, &form).map_err(|error| rejected(describe_table_error(&error)))?;
         let columns = map_columns_to_features(table.header(), schema, &extra_columns).map_err(rejected)?;
         let expected = extra_columns.expected.map(|name| {
-            let column = table.column(name).map_err(|error| rejected(error.to_string()))?;
+            let column = table.find_column(name).map_err(|error| rejected(error.to_string()))?;
             column.ok_or_else(|| rejected(format!("column '{name}' does not exist")))
         });
         let expected = expected.transpose()?;
         // `input` is already decoded, but the sample is read from the file again.
-        let separators =
-            separators(path, &TableConfig { encoding, ..form }, schema, &columns).map_err(rejected)?;
+        let separators = detect_number_separators(path, &TableConfig { encoding, ..form }, schema, &columns)
+            .map_err(rejected)?;
         Ok(Self::Table(Box::new(TableSource { table, reader, columns, expected, separators })))
     }
 
@@ -97,7 +98,7 @@ impl<'s> FeatureRowReader<'s> {
 
 /// Converts an I/O error. Text in another encoding is invalid input, not an unreadable file.
 fn read_error(subject: impl Display, error: &io::Error) -> Failure {
-    match EncodingError::of(error) {
+    match EncodingError::from_io_error(error) {
         Some(error) => Failure::rejected(format!("{subject}: {}", with_encoding_remedy(error))),
         None => Failure::unreachable(format!("{subject} cannot be read: {error}")),
     }
@@ -106,7 +107,7 @@ fn read_error(subject: impl Display, error: &io::Error) -> Failure {
 /// Maps columns to features. Spaces in a name match the underscores that `LightGBM` replaces them with.
 fn map_columns_to_features(
     header: &[String],
-    schema: &Schema,
+    schema: &FeatureSchema,
     extra_columns: &ExtraColumns,
 ) -> Result<Vec<(usize, usize)>, String> {
     let find_canonical = |name: &str| {
@@ -175,7 +176,7 @@ impl LineSource<'_> {
         }
     }
 
-    fn parse_json_line(&mut self) -> (Result<Features, LineErrors>, Option<Points>) {
+    fn parse_json_line(&mut self) -> (Result<FeatureValues, LineErrors>, Option<Points>) {
         let line_error = |message: String| (Err(LineErrors::new(self.line, "", message)), None);
         let text = match std::str::from_utf8(&self.buffer) {
             Ok(text) => text,
@@ -194,16 +195,19 @@ impl LineSource<'_> {
                 expected = Points::parse(digits);
             }
             if !self.extra_columns.contains(name) {
-                self.reader.put(name, feature_input(value));
+                self.reader.add_feature(name, feature_input(value));
             }
         }
-        (self.reader.finish().map_err(|errors| LineErrors::of(self.line, &errors)), expected)
+        (
+            self.reader.finish().map_err(|errors| LineErrors::from_invalid_features(self.line, &errors)),
+            expected,
+        )
     }
 }
 
 /// A reader for CSV rows.
 pub(super) struct TableSource<'s> {
-    table: Table<BufReader<TextReader<File>>>,
+    table: TableReader<BufReader<TextReader<File>>>,
     reader: FeatureReader<'s>,
     /// Pairs of column index and feature index.
     columns: Vec<(usize, usize)>,
@@ -216,16 +220,18 @@ pub(super) struct TableSource<'s> {
 const SAMPLE_ROWS: usize = 1_024;
 
 /// Detects the separators used by a file's numbers. Defaults to a decimal point.
-fn separators(
+fn detect_number_separators(
     path: &Path,
     form: &TableConfig,
-    schema: &Schema,
+    schema: &FeatureSchema,
     columns: &[(usize, usize)],
 ) -> Result<Separators, String> {
-    let point = Separators::of('.');
+    let point = Separators::from_decimal_separator('.');
     // A pipe cannot be read twice.
     let reopened = File::open(path).ok().filter(|file| file.metadata().is_ok_and(|file| file.is_file()));
-    let Some(mut table) = reopened.and_then(|file| Table::open(file, form).ok()) else { return Ok(point) };
+    let Some(mut table) = reopened.and_then(|file| TableReader::open(file, form).ok()) else {
+        return Ok(point);
+    };
     let is_number =
         |feature_index: &usize| !matches!(schema.features()[*feature_index].kind, FeatureKind::OneOf(_));
     let mut seen = SeparatorDetector::default();
@@ -264,17 +270,19 @@ impl TableSource<'_> {
             };
             let plain = match (&feature.kind, value) {
                 (FeatureKind::Number | FeatureKind::Code, FeatureInput::Text(text)) => {
-                    self.separators.normalize(text)
+                    self.separators.normalize_number(text)
                 }
                 _ => None,
             };
-            self.reader.put(&feature.name, plain.as_deref().map_or(value, FeatureInput::Text));
+            self.reader.add_feature(&feature.name, plain.as_deref().map_or(value, FeatureInput::Text));
         }
         let expected = self.expected.map(|column| row.cell(column));
-        let expected = expected
-            .and_then(|text| Points::parse(&self.separators.normalize(text).unwrap_or(text.to_owned())));
+        let expected = expected.and_then(|text| {
+            Points::parse(&self.separators.normalize_number(text).unwrap_or(text.to_owned()))
+        });
         let line = row.line();
-        let features = self.reader.finish().map_err(|errors| LineErrors::of(line, &errors));
+        let features =
+            self.reader.finish().map_err(|errors| LineErrors::from_invalid_features(line, &errors));
         Some(FeatureRow { line, features, expected })
     }
 }

@@ -4,7 +4,7 @@ use super::features::{ErrorJson, ExtraColumns, FeatureRow, FeatureRowReader};
 use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_credit::{Contribution, Features, FileError, Schema, Scorer, Scratch};
+use fen_credit::{Contribution, FeatureSchema, FeatureValues, FileError, Scorer, ScorerScratch};
 use fen_tabular::TextEncoding;
 use fen_workflows::credit::case::LineErrors;
 use serde::Serialize;
@@ -52,7 +52,7 @@ pub(crate) struct ReasonJson<'a> {
 }
 
 impl<'a> ReasonJson<'a> {
-    fn new(schema: &'a Schema, features: &Features, contribution: &Contribution) -> Self {
+    fn new(schema: &'a FeatureSchema, features: &FeatureValues, contribution: &Contribution) -> Self {
         let feature = &schema.features()[contribution.feature].name;
         Self {
             feature,
@@ -100,21 +100,22 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let schema_failure = |message: String| {
         super::file_failure(&arguments.file, &FileError { line: None, field: String::new(), message })
     };
-    let schema = Schema::of([model.features()]).map_err(|error| schema_failure(error.to_string()))?;
+    let schema = FeatureSchema::merge_features([model.features()])
+        .map_err(|error| schema_failure(error.to_string()))?;
     let scorer = Scorer::new(model, &schema)
         .ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
     let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
     let mut source = FeatureRowReader::open(&arguments.features, arguments.encoding, &schema, extra_columns)?;
-    let (mut tally, mut scratch) = (ScoringTotals::default(), Scratch::default());
-    let mut out = std::io::BufWriter::new(fen_export::output());
+    let (mut tally, mut scratch) = (ScoringTotals::default(), ScorerScratch::default());
+    let mut out = std::io::BufWriter::new(fen_export::lock_stdout());
     let stdout_failure = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     while let Some(row) = source.next()? {
         tally.rows += 1;
         let result = score_row(&row, &scorer, &schema, arguments, &mut scratch, &mut tally);
         let line = match result {
-            Ok(score) if json => to_line(&score)?,
+            Ok(score) if json => serialize_json_line(&score)?,
             Ok(score) => score_text(&score),
-            Err(errors) if json => to_line(&ErrorJson { error: errors })?,
+            Err(errors) if json => serialize_json_line(&ErrorJson { error: errors })?,
             Err(errors) => {
                 eprint!("{}", errors.to_message());
                 continue;
@@ -125,7 +126,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     out.flush().map_err(stdout_failure)?;
     drop(out);
     if !json {
-        print_stdout(&summary(&tally, arguments.expected.as_deref()))?;
+        print_stdout(&format_scoring_summary(&tally, arguments.expected.as_deref()))?;
     }
     Ok(if tally.rejected + tally.mismatched == 0 { Exit::Done } else { Exit::Rejected })
 }
@@ -133,32 +134,36 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn score_row<'a>(
     row: &'a FeatureRow,
     scorer: &Scorer,
-    schema: &'a Schema,
+    schema: &'a FeatureSchema,
     arguments: &Arguments,
-    scratch: &mut Scratch,
+    scratch: &mut ScorerScratch,
     tally: &mut ScoringTotals,
 ) -> Result<ScoreJson<'a>, &'a LineErrors> {
     let features = row.features.as_ref().inspect_err(|_| tally.rejected += 1)?;
     let score = scorer.score(features, scratch);
-    let is_expected = row.expected.is_some_and(|expected| expected.distance(score) <= SCORE_TOLERANCE);
+    let is_expected = row.expected.is_some_and(|expected| expected.abs_diff(score) <= SCORE_TOLERANCE);
     let compares = arguments.expected.is_some();
     if compares && !is_expected {
         tally.mismatched += 1;
     }
-    let reasons = scorer.strongest(scratch, None, usize::from(arguments.reasons));
+    let reasons = scorer.strongest_contributions(scratch, None, usize::from(arguments.reasons));
     let expected = row.expected.map_or_else(|| "no number".to_owned(), |expected| expected.to_string());
     Ok(ScoreJson {
         line: row.line,
         score: score.to_string(),
         expected: (compares && !is_expected).then_some(expected),
         reasons: reasons.iter().map(|contribution| ReasonJson::new(schema, features, contribution)).collect(),
-        unseen: scorer.unseen(scratch).iter().map(|index| schema.features()[*index].name.as_str()).collect(),
+        unseen: scorer
+            .out_of_range_features(scratch)
+            .iter()
+            .map(|index| schema.features()[*index].name.as_str())
+            .collect(),
         features: features.hash(schema).to_string(),
     })
 }
 
 /// Serializes a value as one line of JSON.
-pub(crate) fn to_line(value: &impl Serialize) -> Result<String, Failure> {
+pub(crate) fn serialize_json_line(value: &impl Serialize) -> Result<String, Failure> {
     let line = serde_json::to_string(value);
     line.map(|line| line + "\n")
         .map_err(|error| Failure::rejected(format!("cannot serialize the result as JSON: {error}")))
@@ -171,7 +176,7 @@ fn score_text(score: &ScoreJson) -> String {
     format!("line {:<6} {:<12}{expected}  {}\n", score.line, score.score, reasons.join(", "))
 }
 
-fn summary(tally: &ScoringTotals, expected: Option<&str>) -> String {
+fn format_scoring_summary(tally: &ScoringTotals, expected: Option<&str>) -> String {
     let ScoringTotals { rows, rejected, mismatched } = tally;
     let compared = match expected {
         None => String::new(),

@@ -7,7 +7,7 @@ use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport
 use fen_workflows::formatting;
 
 /// Returns the reports of all models that have made a decision.
-pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
+pub(super) fn fetch_model_reports(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
     match books.run_report(report_query::Models(())) {
         // A cluster of an earlier release does not support decisions.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
@@ -16,7 +16,7 @@ pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure>
 }
 
 /// Formats a model's report as text.
-pub(super) fn to_text(model: &ModelReport) -> String {
+pub(super) fn format_model_report(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
     let score = if model.is_risk_score() {
@@ -48,7 +48,7 @@ fn interpret_drift(index: &str) -> &'static str {
     }
 }
 
-fn share(part: u64, total: u64) -> String {
+fn format_count_percentage(part: u64, total: u64) -> String {
     formatting::format_percentage(i128::from(part), i128::from(total))
 }
 
@@ -66,12 +66,12 @@ fn format_month_table(months: &[MonthReport]) -> String {
             month.month.clone(),
             count(month.application_count()),
             count(month.approved),
-            share(month.approved, month.application_count()),
+            format_count_percentage(month.approved, month.application_count()),
             count(month.referred),
             count(month.refused),
         ]
     });
-    print::table(&columns, rows)
+    print::render_table(&columns, rows)
 }
 
 fn format_score_band_table(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String {
@@ -102,7 +102,7 @@ fn format_score_band_table(ledger: u32, bands: &[BandReport], first_time: &Loans
         (None, None) => translate!("cli-common-all"),
     };
     let rows = bands.iter().map(|band| row(name(band), count(band.decided), &band.loans));
-    print::table(
+    print::render_table(
         &columns,
         rows.chain([row(translate!("cli-portfolio-first-time-borrowers"), String::new(), first_time)]),
     )

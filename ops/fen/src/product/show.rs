@@ -31,7 +31,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let id = arguments.product;
     let Some(found) = connection.products(vec![id])?.pop().flatten() else {
         return Err(Failure::rejected(translate!("cli-common-product-does-not-exist", product = id))
-            .help(text!("cli-product-fen-portfolio-lists-products-in-force")));
+            .with_help(text!("cli-product-fen-portfolio-lists-products-in-force")));
     };
     if json {
         print_stdout(&(found.fields.to_string() + "\n"))?;
@@ -40,20 +40,20 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let version = &found.fields["product_version"];
     let product = found.product.ok_or_else(|| {
         Failure::unreachable(text!("cli-product-product-has-terms-that-this-version"))
-            .help(text!("cli-product-json-prints-it-as-it-came"))
+            .with_help(text!("cli-product-json-prints-it-as-it-came"))
     })?;
     print_stdout(&translate!(
         "cli-product-product-product-version-version-to-toml",
         product = id,
         version,
-        to_toml = to_toml(&product)
+        to_toml = render_product_toml(&product)
     ))?;
     Ok(Exit::Done)
 }
 
 /// Renders the product as TOML: its explicit terms, then the defaults that apply, then the terms that each
 /// loan sets.
-fn to_toml(product: &Product) -> String {
+fn render_product_toml(product: &Product) -> String {
     let mut out = format!("id = \"{}\"\nledger = {}\n", product.id, product.ledger.get());
     let mut terms = list_product_terms(product);
     let decimals = Currency::from_number(product.ledger.get()).map_or(0, Currency::decimals);
@@ -64,11 +64,11 @@ fn to_toml(product: &Product) -> String {
     let mut append =
         |text: std::fmt::Arguments<'_>| out.write_fmt(text).expect("writing to a string cannot fail");
     for term in terms_from(TermSource::Product) {
-        append(format_args!("{} = {}\n", term.name, value(term)));
+        append(format_args!("{} = {}\n", term.name, format_term_value(term)));
     }
     append(format_args!("\n# {}\n", text!("cli-product-not-specified-so-default-applies-label")));
     for term in terms_from(TermSource::Default) {
-        append(format_args!("{} = {}\n", term.name, value(term)));
+        append(format_args!("{} = {}\n", term.name, format_term_value(term)));
     }
     append(format_args!("\n# {}\n", text!("cli-product-set-by-each-loan-label")));
     for term in terms_from(TermSource::Loan) {
@@ -97,23 +97,23 @@ pub(super) fn describe_per_loan_term(term: &ProductTerm) -> String {
         (Some(_), "annual_rate") => {
             translate!("cli-product-annual-rate-or-daily-rate-loan")
         }
-        (Some(_), name) => translate!("cli-product-name-default-term", name, term = value(term)),
+        (Some(_), name) => translate!("cli-product-name-default-term", name, term = format_term_value(term)),
         (None, "periods") => translate!("cli-product-periods-or-due-dates-one-must-be"),
         (None, name) => translate!("cli-product-name-required", name),
     }
 }
 
 /// Formats a term's value as TOML.
-pub(super) fn value(term: &ProductTerm) -> String {
-    term.value.as_ref().map(toml).unwrap_or_default()
+pub(super) fn format_term_value(term: &ProductTerm) -> String {
+    term.value.as_ref().map(format_toml_value).unwrap_or_default()
 }
 
-fn toml(value: &Value) -> String {
+fn format_toml_value(value: &Value) -> String {
     let join = |items: Vec<String>| items.join(", ");
     match value {
-        Value::Array(items) => format!("[{}]", join(items.iter().map(toml).collect())),
+        Value::Array(items) => format!("[{}]", join(items.iter().map(format_toml_value).collect())),
         Value::Object(fields) => {
-            let fields = fields.iter().map(|(name, value)| format!("{name} = {}", toml(value)));
+            let fields = fields.iter().map(|(name, value)| format!("{name} = {}", format_toml_value(value)));
             format!("{{ {} }}", join(fields.collect()))
         }
         // Strings, numbers and booleans are written the same way in JSON and TOML, and no term is null.
@@ -132,7 +132,7 @@ mod tests {
         let fields = json!({"id": "102", "ledger": 156, "rate_max": "24", "rate_per": "year", "auto_debit": true,
             "period": {"unit": "month", "every": 1}, "limits": {"regions": [31, 32], "exposure": "500000"}});
         let product = parse_product(&fields).unwrap();
-        let text = to_toml(&product);
+        let text = render_product_toml(&product);
         let reparsed: toml::Table = text.parse().unwrap();
         assert_eq!(parse_product(&serde_json::to_value(reparsed).unwrap()), Some(product), "{text}");
         assert!(text.contains("exposure = \"5000.00\""), "{text}");

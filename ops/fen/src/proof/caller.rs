@@ -1,9 +1,9 @@
 //! Proofs of who requested an operation and who approved it. See `fen_proof::excerpt`.
 
-use super::fields::{digest_json, transfer_json, transfer_of};
+use super::fields::{decode_transfer, digest_json, transfer_json};
 use super::stored::StoredDigest;
 use crate::exit::Failure;
-use crate::print::{self, Column, table};
+use crate::print::{self, Column, render_table};
 use crate::statement::{format_requester, transfer_name};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -38,15 +38,15 @@ impl LoanEventArguments {
     /// Returns the event's latest posting. `postings` are the loan's postings, newest first.
     pub(super) fn transfer(&self, loan: u128, postings: &[Transfer]) -> Result<TransferId, Failure> {
         let event_name = self.event.as_deref().unwrap_or_default();
-        let found = postings.iter().find(|posting| event_of(posting) == Some(event_name));
+        let found = postings.iter().find(|posting| loan_event_name(posting) == Some(event_name));
         found.map(|posting| posting.id).ok_or_else(|| {
             Failure::rejected(format!("loan {loan} has no {event_name} event with postings"))
-                .help(format!("fen statement --loan {loan} --who lists what its events posted"))
+                .with_help(format!("fen statement --loan {loan} --who lists what its events posted"))
         })
     }
 }
 
-fn event_of(posting: &Transfer) -> Option<&'static str> {
+fn loan_event_name(posting: &Transfer) -> Option<&'static str> {
     let op_index = posting.code.get().checked_sub(EVENT_CODE)?.checked_sub(1)?;
     LOAN_OPS.get(usize::from(op_index)).copied()
 }
@@ -67,7 +67,7 @@ pub(super) fn build_excerpt_proof(
 
 /// Returns the error for a transfer with no caller recorded near it.
 pub(super) fn no_caller_recorded(name: &str) -> Failure {
-    Failure::rejected(format!("the history records no caller for {name}")).help(
+    Failure::rejected(format!("the history records no caller for {name}")).with_help(
         "prove it without --who; callers are recorded since the second release, and only if they \
          have a name",
     )
@@ -88,7 +88,7 @@ pub(super) struct ExcerptReport {
 
 impl ExcerptReport {
     pub(super) fn from_excerpt(excerpt: &Excerpt, digest: Digest) -> Self {
-        let records: Vec<Transfer> = excerpt.records.iter().map(transfer_of).collect();
+        let records: Vec<Transfer> = excerpt.records.iter().map(decode_transfer).collect();
         let requested_by = caller_in(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
         let order = last_in(&records).filter(|_| !last.is_transfer()).map(|order| {
@@ -107,21 +107,21 @@ impl ExcerptReport {
         Self { requested_by, transfers, order, index, digest }
     }
 
-    fn last(&self) -> Transfer {
+    fn last_transfer(&self) -> Transfer {
         self.transfers.last().copied().unwrap_or_default()
     }
 
-    pub(super) fn json(&self) -> Value {
+    pub(super) fn to_json(&self) -> Value {
         if let Some(order) = &self.order {
             return json!({
                 "proves": "order", "asked_by": self.requested_by, "record": self.index, "order": order,
                 "digest": digest_json(&self.digest),
             });
         }
-        let last = self.last();
+        let last = self.last_transfer();
         let loan = loan_posting(&last).map(|_| last.user_data_128.to_string());
         json!({
-            "proves": "caller", "asked_by": self.requested_by, "loan": loan, "event": event_of(&last).filter(|_| loan.is_some()),
+            "proves": "caller", "asked_by": self.requested_by, "loan": loan, "event": loan_event_name(&last).filter(|_| loan.is_some()),
             "record": self.index, "transfers": self.transfers.iter().map(transfer_json).collect::<Vec<_>>(),
             "digest": digest_json(&self.digest),
         })
@@ -156,11 +156,11 @@ impl ExcerptReport {
     }
 
     /// Formats the excerpt as text. `history` describes the signed history.
-    pub(super) fn describe(&self, history: &str) -> String {
+    pub(super) fn to_text(&self, history: &str) -> String {
         if let Some(order) = &self.order {
             return self.describe_operation(order, history);
         }
-        let last = self.last();
+        let last = self.last_transfer();
         let subject = match loan_posting(&last) {
             Some(event) => format!("loan {} {event}", last.user_data_128),
             None => format!("transfer {}", last.id),
@@ -182,7 +182,7 @@ impl ExcerptReport {
              {history}.\n\n{}",
             format_requester(self.requested_by.as_deref()),
             self.index,
-            table(&columns, self.transfers.iter().map(row)),
+            render_table(&columns, self.transfers.iter().map(row)),
         )
     }
 }

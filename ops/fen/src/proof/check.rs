@@ -1,7 +1,7 @@
 //! `fen proof check`: verifies a file using only a public key, and reports what it proves.
 
 use super::caller::ExcerptReport;
-use super::fields::{digest_json, transfer_json, transfer_of};
+use super::fields::{decode_transfer, digest_json, transfer_json};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, count};
 use clap::Args;
@@ -34,17 +34,17 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let text = super::read(&arguments.file)?;
     if Excerpt::is_one(&text) {
         let (excerpt, digest) =
-            Excerpt::check(&text, &key).map_err(|error| rejected(&arguments.file, &error))?;
+            Excerpt::check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
         arguments.require_digest(&key, &[&digest])?;
         let (history, report) = (describe_history(&digest), ExcerptReport::from_excerpt(&excerpt, digest));
         if json {
-            super::print_json(&report.json())?;
+            super::print_json(&report.to_json())?;
         } else {
-            print_stdout(&report.describe(&history))?;
+            print_stdout(&report.to_text(&history))?;
         }
         return Ok(Exit::Done);
     }
-    let checked = check(&text, &key).map_err(|error| rejected(&arguments.file, &error))?;
+    let checked = check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
     match &checked {
         Checked::Digest(digest) | Checked::Inclusion { digest, .. } => {
             arguments.require_digest(&key, &[digest])?;
@@ -54,12 +54,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         super::print_json(&checked_json(&checked))?;
     } else {
-        print_stdout(&describe(&checked))?;
+        print_stdout(&format_check_result(&checked))?;
     }
     Ok(Exit::Done)
 }
 
-fn rejected(path: &Path, reason: &dyn Display) -> Failure {
+fn rejected_file_failure(path: &Path, reason: &dyn Display) -> Failure {
     Failure::rejected(format!("{}: {reason}", path.display()))
 }
 
@@ -67,12 +67,16 @@ impl Arguments {
     /// Checks that the file is based on the digest that the caller supplied, if any.
     fn require_digest(&self, key: &PublicKey, digests: &[&Digest]) -> Result<(), Failure> {
         let Some(path) = &self.digest else { return Ok(()) };
-        let expected = Digest::open(&super::read(path)?, key).map_err(|error| rejected(path, &error))?;
+        let expected =
+            Digest::open(&super::read(path)?, key).map_err(|error| rejected_file_failure(path, &error))?;
         let is_expected = |digest: &&Digest| digest.head == expected.head && digest.origin == expected.origin;
         if digests.iter().any(is_expected) {
             return Ok(());
         }
-        Err(rejected(&self.file, &format!("it is not based on the digest in {}", path.display())))
+        Err(rejected_file_failure(
+            &self.file,
+            &format!("it is not based on the digest in {}", path.display()),
+        ))
     }
 }
 
@@ -86,7 +90,7 @@ fn checked_json(checked: &Checked) -> Value {
     match checked {
         Checked::Digest(digest) => json!({ "proves": "digest", "digest": digest_json(digest) }),
         Checked::Inclusion { record, index, digest } => {
-            let transfer = transfer_json(&transfer_of(record));
+            let transfer = transfer_json(&decode_transfer(record));
             json!({ "proves": "inclusion", "record": index, "transfer": transfer, "digest": digest_json(digest) })
         }
         Checked::Consistency { older, newer } => {
@@ -101,11 +105,11 @@ fn describe_history(digest: &Digest) -> String {
     format!("{} {records} of {}{date}", count(digest.head.size), digest.origin)
 }
 
-fn describe(checked: &Checked) -> String {
+fn format_check_result(checked: &Checked) -> String {
     match checked {
         Checked::Digest(digest) => format!("The key signed this digest.\n\n{}", digest.to_text()),
         Checked::Inclusion { record, index, digest } => {
-            let transfer = transfer_of(record);
+            let transfer = decode_transfer(record);
             format!(
                 "This transfer is record {index} of the signed history: the first {}.\n\ntransfer \
                  {}\n  debit  {}\n  credit {}\n  amount {} {}\n  code   {}\n  stamp  {}\n",

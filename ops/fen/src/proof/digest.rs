@@ -80,7 +80,7 @@ fn sign_local(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool) 
 
 pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {
     SigningKey::parse(&super::read(path)?).map_err(|error| {
-        Failure::rejected(format!("{}: {error}", path.display())).help("create one with `fen proof key`")
+        Failure::rejected(format!("{}: {error}", path.display())).with_help("create one with `fen proof key`")
     })
 }
 
@@ -94,6 +94,6 @@ pub(super) fn sign_and_store(
 ) -> Result<(Digest, String), Failure> {
     let head = ledger.history_head(content).map_err(|error| ledger_stopped(&error))?;
     let (digest, note) = sign_head(&head, key, shard)?;
-    stored::store(&stored::digest_dir(directory), &digest, &note)?;
+    stored::store_digest(&stored::digest_dir(directory), &digest, &note)?;
     Ok((digest, note))
 }

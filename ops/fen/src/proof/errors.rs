@@ -16,7 +16,7 @@ pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records:
              the signed history, or part of it is lost"
         ),
     };
-    Failure::rejected(message).help("run `fen verify`, and keep the digest as evidence")
+    Failure::rejected(message).with_help("run `fen verify`, and keep the digest as evidence")
 }
 
 /// Returns the error for a record that is newer than the digest.
@@ -24,5 +24,5 @@ pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
     Failure::rejected(format!(
         "{name} is record {index}, but the digest covers only the first {size} records"
     ))
-    .help("sign a newer digest with `fen proof digest`, or pass --key to sign one now")
+    .with_help("sign a newer digest with `fen proof digest`, or pass --key to sign one now")
 }

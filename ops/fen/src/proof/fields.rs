@@ -27,6 +27,6 @@ pub(super) fn transfer_json(transfer: &Transfer) -> Value {
     json!(TransferResponse::from(transfer))
 }
 
-pub(super) fn transfer_of(record: &[u8; RECORD_BYTES]) -> Transfer {
+pub(super) fn decode_transfer(record: &[u8; RECORD_BYTES]) -> Transfer {
     Transfer::read_from_bytes(record).expect("a record has the size of a transfer")
 }

@@ -47,7 +47,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
     let failure = |error: std::io::Error| {
         Failure::unreachable(format!("{}: {error}", path.display()))
-            .help("specify a new file in a writable location")
+            .with_help("specify a new file in a writable location")
     };
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failure)?;
     file.write_all(text.as_bytes()).and_then(|()| file.write_all(b"\n")).map_err(failure)?;

@@ -132,7 +132,7 @@ fn prove_local(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
         let postings = ledger.loan_postings(loan, Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX);
         postings.map_err(|error| ledger_stopped(&error))
     })?;
-    let stored = digest_for(&ledger, data, arguments)?;
+    let stored = load_or_sign_digest(&ledger, data, arguments)?;
     if request.is_order {
         prove_non_monetary_operation(&ledger, stored, request)
     } else {
@@ -166,7 +166,7 @@ fn read_digest(path: &Path) -> Result<StoredDigest, Failure> {
     Ok(StoredDigest { digest, note })
 }
 
-fn digest_for(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<StoredDigest, Failure> {
+fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<StoredDigest, Failure> {
     if let Some(path) = &arguments.digest {
         return read_digest(path);
     }
@@ -175,11 +175,11 @@ fn digest_for(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<Sto
         let (digest, note) = sign_and_store(ledger, data, &key, arguments.shard, Content::Totals)?;
         return Ok(StoredDigest { digest, note });
     }
-    stored::newest(&stored::digest_dir(data))?.ok_or_else(|| {
+    stored::read_newest_digest(&stored::digest_dir(data))?.ok_or_else(|| {
         Failure::rejected(
             "no digest of this ledger has been signed yet, so there is nothing to prove against",
         )
-        .help("sign one with `fen proof digest`, or pass --key to sign one now")
+        .with_help("sign one with `fen proof digest`, or pass --key to sign one now")
     })
 }
 

@@ -49,20 +49,20 @@ fn malformed_response() -> Failure {
 }
 
 /// Returns the shard that a digest belongs to, from the suffix of its origin.
-fn shard_of(digest: &Digest) -> Result<u32, Failure> {
+fn parse_digest_shard(digest: &Digest) -> Result<u32, Failure> {
     let shard = digest.origin.rsplit_once("/shard/").and_then(|(_, number)| number.parse().ok());
     shard.ok_or_else(|| Failure::rejected(format!("the digest of {} names no shard", digest.origin)))
 }
 
 impl ShardProofClient {
     pub(super) fn new(connection: &ClusterArgs) -> Result<Self, Failure> {
-        let runtime = connect::runtime()?;
+        let runtime = connect::create_runtime()?;
         let client = runtime.block_on(async { connection.client_with_timeout(PROOF_TIMEOUT) })?;
         Ok(Self { runtime, client })
     }
 
     fn block_on<T>(&self, call: impl Future<Output = Result<T, ClientError>>) -> Result<T, Failure> {
-        self.runtime.block_on(call).map_err(connect::failure)
+        self.runtime.block_on(call).map_err(connect::client_failure)
     }
 
     /// Signs the current history of one shard or of all, and stores the notes.
@@ -76,7 +76,7 @@ impl ShardProofClient {
         let heads = self.block_on(self.client.heads(shard, books))?;
         let sign = |(shard, head): &(u32, _)| {
             let (digest, note) = sign_head(head, key, *shard)?;
-            let path = stored::store(&stored::shard_digest_dir(digests, *shard), &digest, &note)?;
+            let path = stored::store_digest(&stored::shard_digest_dir(digests, *shard), &digest, &note)?;
             Ok((path, digest))
         };
         heads.iter().map(sign).collect()
@@ -113,11 +113,11 @@ impl ShardProofClient {
         stored: StoredDigest,
         request: ProofRequest,
     ) -> Result<String, Failure> {
-        let shard = shard_of(&stored.digest)?;
+        let shard = parse_digest_shard(&stored.digest)?;
         let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
         if reply.record.is_empty() {
             return Err(Failure::rejected(format!("{} does not exist in shard {shard}", request.name()))
-                .help(
+                .with_help(
                     "a customer's transfer is stored on the payer's shard; pass --digests to search all \
                      shards",
                 ));
@@ -135,7 +135,7 @@ impl ShardProofClient {
         let heads = self.block_on(self.client.heads(0, false))?;
         let mut unsigned = Vec::new();
         for (shard, head) in heads {
-            let Some(stored) = stored::newest(&stored::shard_digest_dir(digests, shard))? else {
+            let Some(stored) = stored::read_newest_digest(&stored::shard_digest_dir(digests, shard))? else {
                 let reply = self.request_inclusion(
                     shard,
                     ProofRequest { with_caller: false, ..request },
@@ -156,7 +156,7 @@ impl ShardProofClient {
                 "{name} is in shard {shard}, which has no digest in {}",
                 digests.display()
             ))
-            .help("sign one with `fen proof digest`, or pass --key to sign one now"),
+            .with_help("sign one with `fen proof digest`, or pass --key to sign one now"),
             None => Failure::rejected(format!("{name} does not exist in any shard")),
         })
     }
@@ -167,7 +167,7 @@ impl ShardProofClient {
         older: StoredDigest,
         newer: StoredDigest,
     ) -> Result<String, Failure> {
-        let shard = shard_of(&older.digest)?;
+        let shard = parse_digest_shard(&older.digest)?;
         if older.digest.origin != newer.digest.origin {
             return Err(Failure::usage(format!(
                 "the digests are of {} and {}: both must be of the same shard",
@@ -195,7 +195,7 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
             let size = digest.head.size;
             let reply = shards.block_on(shards.client.consistency(shard, size, size));
             let reply = reply.map_err(|failure| format!("shard {shard}: {failure}"))?;
-            let root = root_of(&reply.older_root).map_err(|failure| failure.to_string())?;
+            let root = decode_root_hash(&reply.older_root).map_err(|failure| failure.to_string())?;
             Ok((root, reply.records))
         };
         let (checked, found) = stored::check_digests_in(&stored::shard_digest_dir(digests, shard), root)?;
@@ -204,13 +204,13 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
     }
     if count == 0 {
         return Err(Failure::rejected(format!("no shard digest found in {}", digests.display()))
-            .help("specify the directory that was passed to `fen proof digest --digests`"));
+            .with_help("specify the directory that was passed to `fen proof digest --digests`"));
     }
     Ok(mismatches)
 }
 
 /// Decodes a root returned by a shard. `None` means that the shard has fewer records.
-fn root_of(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
+fn decode_root_hash(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
     match root {
         [] => Ok(None),
         bytes => proofs::hash(bytes).ok_or_else(malformed_response).map(Some),
@@ -219,7 +219,7 @@ fn root_of(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
 
 /// Checks that the shard's root matches the digest's.
 fn check_root(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure> {
-    let root = root_of(root)?;
+    let root = decode_root_hash(root)?;
     if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, records)) }
 }
 

@@ -12,14 +12,14 @@ pub(super) fn sign_head(
     key: &SigningKey,
     shard: u32,
 ) -> Result<(Digest, String), Failure> {
-    let digest = digest_of(head, key.public().name(), shard);
+    let digest = build_digest(head, key.public().name(), shard);
     let note = digest.sign(key);
     // Never publish a digest that fails verification, for example because its totals do not balance.
     Digest::open(&note, key.public()).map_err(|error| Failure::rejected(error.to_string()))?;
     Ok((digest, note))
 }
 
-fn digest_of(head: &HistoryHead, name: &str, shard: u32) -> Digest {
+fn build_digest(head: &HistoryHead, name: &str, shard: u32) -> Digest {
     let sum = |total: fen_ledger::Total| {
         DecimalSum::parse(&total.to_string()).expect("a total is a decimal number")
     };

@@ -29,7 +29,7 @@ pub(super) fn shard_digest_dir(digests: &Path, shard: u32) -> PathBuf {
 }
 
 /// Durably writes a digest into the directory. An existing one with the same size and date is replaced.
-pub(super) fn store(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, Failure> {
+pub(super) fn store_digest(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, Failure> {
     let date = digest.date.as_deref().unwrap_or("none");
     let path = dir.join(format!("{:020}-{date}{DIGEST_FILE_EXTENSION}", digest.head.size));
     let draft = path.with_extension("draft");
@@ -46,7 +46,7 @@ pub(super) fn store(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, 
 }
 
 /// Returns the paths of all stored digests, shortest history first.
-fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+fn list_digest_paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let failure = |error: io::Error| Failure::unreachable(format!("{}: {error}", dir.display()));
     let items = match fs::read_dir(dir) {
         Ok(items) => items,
@@ -61,8 +61,8 @@ fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
 }
 
 /// Returns the newest stored digest.
-pub(super) fn newest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
-    let Some(path) = paths(dir)?.pop() else { return Ok(None) };
+pub(super) fn read_newest_digest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
+    let Some(path) = list_digest_paths(dir)?.pop() else { return Ok(None) };
     let note = super::read(&path)?;
     let digest = Digest::read_unchecked(&note)
         .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
@@ -72,7 +72,7 @@ pub(super) fn newest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
 /// Returns a description of each mismatch between the ledger and its stored digests.
 pub(crate) fn check_stored_digests(ledger: &Ledger, directory: &Path) -> Result<Vec<String>, Failure> {
     let dir = digest_dir(directory);
-    if paths(&dir)?.is_empty() {
+    if list_digest_paths(&dir)?.is_empty() {
         return Ok(Vec::new());
     }
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
@@ -90,7 +90,7 @@ pub(super) fn check_digests_in(
     dir: &Path,
     mut root: impl FnMut(&Digest) -> Result<(Option<TreeHash>, u64), String>,
 ) -> Result<(usize, Vec<String>), Failure> {
-    let (paths, mut mismatches) = (paths(dir)?, Vec::new());
+    let (paths, mut mismatches) = (list_digest_paths(dir)?, Vec::new());
     let count = paths.len();
     for path in paths {
         let digest = match super::read(&path).map(|note| Digest::read_unchecked(&note)) {

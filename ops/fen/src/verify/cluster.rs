@@ -1,7 +1,7 @@
 //! `fen verify --endpoint`: merges the audit results of all replicas of a cluster into one report.
 
 use super::{SkippedCommandReport, VerifyReport};
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
 use crate::proof::check_shard_digests;
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 const CLUSTER_VERIFY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The advice printed if errors were found.
-const ADVICE: &str = "VERIFICATION FAILED. If a replica did not respond or payments kept arriving, verify again. If a \
+const CLUSTER_FAILURE_ADVICE: &str = "VERIFICATION FAILED. If a replica did not respond or payments kept arriving, verify again. If a \
      replica has stopped, fen cluster status shows why: it may hold the only copy of acknowledged \
      payments, so follow the runbook FenMemberStopped. If a running replica differs from the others, \
      keep its disk and replace the node: fen cluster replace-node.";
@@ -30,11 +30,11 @@ const ONE_SIDED_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SID
      missing side is added. If the cluster was not restored, keep all nodes' disks as they are and \
      report the problem.";
 
-fn advice(findings: &[Finding]) -> &'static str {
+fn advice_for_findings(findings: &[Finding]) -> &'static str {
     if findings.iter().any(|finding| finding.code == FindingCode::ClearingUnbalanced) {
         ONE_SIDED_ADVICE
     } else {
-        ADVICE
+        CLUSTER_FAILURE_ADVICE
     }
 }
 
@@ -54,7 +54,7 @@ pub(super) fn run(
             .client_with_timeout(CLUSTER_VERIFY_TIMEOUT)?
             .verify_with_findings(&on_progress)
             .await
-            .map_err(failure)
+            .map_err(client_failure)
     });
     bar.finish_and_clear();
     let (reply, notes, findings) = reply?;
@@ -69,14 +69,14 @@ pub(super) fn run(
         seconds: started_at.elapsed().as_secs_f64(),
     };
     print_stdout(&if json {
-        report.json(&findings)?
+        report.to_json(&findings)?
     } else {
-        report.to_text("the cluster", advice(&findings))
+        report.to_text("the cluster", advice_for_findings(&findings))
     })?;
-    if !json && report.passed() && reply.crossed > 0 {
+    if !json && report.has_passed() && reply.crossed > 0 {
         print_stdout(&format!("{} cross-shard transfers, each settled once\n", print::count(reply.crossed)))?;
     }
-    Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
+    Ok(if report.has_passed() { Exit::Done } else { Exit::Rejected })
 }
 
 fn skipped_command(command: &wire::PassedOver) -> SkippedCommandReport {
@@ -91,7 +91,7 @@ fn skipped_command(command: &wire::PassedOver) -> SkippedCommandReport {
 
 /// Verifies a cluster and returns the merged audit and the digests of its shards.
 pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Failure> {
-    merge_audits(&client.verify(&|_loans| ()).await.map_err(failure)?)
+    merge_audits(&client.verify(&|_loans| ()).await.map_err(client_failure)?)
 }
 
 /// Merges the totals of one replica per shard with the errors of all replicas.
@@ -120,8 +120,9 @@ fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     }
     if counted_shards.is_empty() {
         let reasons = reply.faults.join("; ");
-        return Err(Failure::unreachable(format!("no replica of any shard responded: {reasons}"))
-            .help("a node that has just started needs a few seconds; fen cluster status shows its state"));
+        return Err(Failure::unreachable(format!("no replica of any shard responded: {reasons}")).with_help(
+            "a node that has just started needs a few seconds; fen cluster status shows its state",
+        ));
     }
     Ok((audit, digests.join(" ")))
 }

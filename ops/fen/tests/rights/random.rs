@@ -254,7 +254,7 @@ impl Bank {
             else {
                 panic!("expected a list of proposals")
             };
-            let hash = all.iter().find(|view| view.proposal.id == id).unwrap().proposal.hash();
+            let hash = all.iter().find(|view| view.proposal.id == id).unwrap().proposal.approval_hash();
             self.access_request("wu", &AccessControlRequest::Release { id, hash }).await.unwrap();
         }
     }

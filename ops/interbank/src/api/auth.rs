@@ -16,25 +16,31 @@ pub(super) struct ApiCaller<'a> {
 }
 
 impl<'a> ApiCaller<'a> {
-    fn with_token(users: &'a [ApiUser], token: &str) -> Option<Self> {
+    fn from_token(users: &'a [ApiUser], token: &str) -> Option<Self> {
         // The comparison's timing can reveal only something about a hash.
-        let hash = ids::hash(token.as_bytes());
+        let hash = ids::sha256_hex(token.as_bytes());
         users.iter().find(|user| user.token_sha256 == hash).map(|user| Self { user, token: token.to_owned() })
     }
 
-    pub(super) fn bearer(users: &'a [ApiUser], authorization: &str) -> Result<Self, InterbankError> {
+    pub(super) fn authenticate_bearer(
+        users: &'a [ApiUser],
+        authorization: &str,
+    ) -> Result<Self, InterbankError> {
         let caller =
-            authorization.strip_prefix("Bearer ").and_then(|token| Self::with_token(users, token.trim()));
+            authorization.strip_prefix("Bearer ").and_then(|token| Self::from_token(users, token.trim()));
         caller.ok_or_else(|| {
             InterbankError::Unauthenticated("the bearer token is missing or unknown".to_owned())
         })
     }
 
-    pub(super) fn basic(users: &'a [ApiUser], authorization: &str) -> Result<Self, InterbankError> {
+    pub(super) fn authenticate_basic(
+        users: &'a [ApiUser],
+        authorization: &str,
+    ) -> Result<Self, InterbankError> {
         let decoded = authorization.strip_prefix("Basic ").and_then(|text| STANDARD.decode(text.trim()).ok());
         let credentials = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
         let caller = credentials.split_once(':').and_then(|(name, token)| {
-            Self::with_token(users, token).filter(|caller| caller.user.name == name)
+            Self::from_token(users, token).filter(|caller| caller.user.name == name)
         });
         caller.ok_or_else(|| {
             InterbankError::Unauthenticated("Log in with your name and your token.".to_owned())
@@ -46,12 +52,12 @@ impl<'a> ApiCaller<'a> {
     }
 
     /// Returns whether the user has a role. Staff roles include the right to read.
-    pub(super) fn has(&self, role: ApiRole) -> bool {
+    pub(super) fn has_role(&self, role: ApiRole) -> bool {
         self.user.roles.iter().any(|own| *own == role || (role == ApiRole::Viewer && *own != ApiRole::Cards))
     }
 
-    pub(super) fn require(&self, role: ApiRole) -> Result<(), InterbankError> {
-        if self.has(role) {
+    pub(super) fn require_role(&self, role: ApiRole) -> Result<(), InterbankError> {
+        if self.has_role(role) {
             return Ok(());
         }
         let role = format!("{role:?}").to_lowercase();
@@ -60,6 +66,6 @@ impl<'a> ApiCaller<'a> {
 
     /// Returns the value that proves that a form comes from one of this user's pages.
     pub(super) fn form_key(&self) -> String {
-        ids::hash(format!("form\0{}", self.token).as_bytes())
+        ids::sha256_hex(format!("form\0{}", self.token).as_bytes())
     }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 use std::fmt::Write as _;
 
 /// Each metric with its field in the status and its description.
-const METRICS: [(&str, &str, &str); 18] = [
+const METRIC_DEFINITIONS: [(&str, &str, &str); 18] = [
     ("fen_interbank_active", "active", "1 if this instance processes payments, 0 on standby."),
     ("fen_interbank_open", "open", "Payments without a final result."),
     ("fen_interbank_in_doubt", "in_doubt", "Payments whose result is overdue."),
@@ -39,7 +39,7 @@ const METRICS: [(&str, &str, &str); 18] = [
 
 pub(super) fn render(status: &Value) -> String {
     let mut text = String::new();
-    for (name, field, help) in METRICS {
+    for (name, field, help) in METRIC_DEFINITIONS {
         let value = match &status[field] {
             Value::Bool(value) => u8::from(*value).to_string(),
             Value::Number(value) => value.to_string(),

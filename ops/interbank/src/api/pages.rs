@@ -7,7 +7,8 @@ mod views;
 use super::auth::ApiCaller;
 use super::payments::work_list;
 use super::{
-    FormFields, InterbankApi, authorization, decode_segment, form_fields, no_route, read_body, response,
+    FormFields, InterbankApi, authorization_header, build_response, decode_segment, form_fields, no_route,
+    read_body,
 };
 use crate::config::ApiRole;
 use crate::engine::{OperationRequest, PaymentEngine};
@@ -21,7 +22,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 const FORM_BYTES_MAX: usize = 16 << 10;
 
-fn page(status: u16, title: &str, content: &Markup) -> Response {
+fn render_page(status: u16, title: &str, content: &Markup) -> Response {
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
@@ -44,16 +45,20 @@ fn page(status: u16, title: &str, content: &Markup) -> Response {
             }
         }
     };
-    response(status, "text/html; charset=utf-8", markup.into_string())
+    build_response(status, "text/html; charset=utf-8", markup.into_string())
 }
 
-fn show(id: PaymentId) -> Response {
+fn redirect_to_payment(id: PaymentId) -> Response {
     Redirect::to(&format!("/payments/{id}")).into_response()
 }
 
-pub(super) async fn respond(api: &InterbankApi, parts: &Parts, body: Body) -> Response {
-    route(api, parts, body).await.unwrap_or_else(|error| {
-        let mut response = page(error.code().0, "Request failed", &html! { p role="alert" { (error) } });
+pub(super) async fn handle_page_request(api: &InterbankApi, parts: &Parts, body: Body) -> Response {
+    route_page_request(api, parts, body).await.unwrap_or_else(|error| {
+        let mut response = render_page(
+            error.http_status_and_code().0,
+            "Request failed",
+            &html! { p role="alert" { (error) } },
+        );
         if matches!(error, InterbankError::Unauthenticated(_)) {
             let challenge =
                 HeaderValue::from_static("Basic realm=\"Fen interbank payments\", charset=\"UTF-8\"");
@@ -63,13 +68,17 @@ pub(super) async fn respond(api: &InterbankApi, parts: &Parts, body: Body) -> Re
     })
 }
 
-async fn route(api: &InterbankApi, parts: &Parts, body: Body) -> Result<Response, InterbankError> {
-    let caller = ApiCaller::basic(&api.users, authorization(parts))?;
-    caller.require(ApiRole::Viewer)?;
-    let engine = &*api.services()?.engine;
+async fn route_page_request(
+    api: &InterbankApi,
+    parts: &Parts,
+    body: Body,
+) -> Result<Response, InterbankError> {
+    let caller = ApiCaller::authenticate_basic(&api.users, authorization_header(parts))?;
+    caller.require_role(ApiRole::Viewer)?;
+    let engine = &*api.active_services()?.engine;
     let segments: Vec<&str> = parts.uri.path().split('/').skip(1).collect();
     if parts.method == "POST" {
-        caller.require(ApiRole::Payments)?;
+        caller.require_role(ApiRole::Payments)?;
         let fields = form_fields(&String::from_utf8_lossy(&read_body(body, FORM_BYTES_MAX).await?))?;
         if fields.get("key") != Some(&caller.form_key()) {
             return Err(InterbankError::Forbidden(
@@ -80,24 +89,26 @@ async fn route(api: &InterbankApi, parts: &Parts, body: Body) -> Result<Response
     }
     let query = form_fields(parts.uri.query().unwrap_or_default())?;
     Ok(match segments[..] {
-        [""] => page(200, "Interbank payments", &views::overview(engine)?),
-        ["find"] => show(engine.lookup(query.get("id").map_or("", |id| id.trim()))?.id),
+        [""] => render_page(200, "Interbank payments", &views::render_overview(engine)?),
+        ["find"] => {
+            redirect_to_payment(engine.lookup_payment(query.get("id").map_or("", |id| id.trim()))?.id)
+        }
         ["lists", name] => {
             let after = query.get("after").and_then(|id| PaymentId::parse(id));
-            page(200, "Payments", &views::list(engine, work_list(name)?, name, after)?)
+            render_page(200, "Payments", &views::render_payment_list(engine, work_list(name)?, name, after)?)
         }
         ["new"] => {
-            caller.require(ApiRole::Payments)?;
+            caller.require_role(ApiRole::Payments)?;
             // The id is part of the form, so submitting it twice pays once.
             let fields = FormFields::from([("id".to_owned(), fresh_message_id())]);
-            page(200, "New payment", &forms::order(engine, &caller, &fields))
+            render_page(200, "New payment", &forms::render_order_form(engine, &caller, &fields))
         }
         ["payments", id] => {
-            let payment = engine.lookup(&decode_segment(id)?)?;
-            let content = html! { (views::payment(engine, &payment)) (forms::operations(&caller, &payment)) };
-            page(200, &views::title(&payment), &content)
+            let payment = engine.lookup_payment(&decode_segment(id)?)?;
+            let content = html! { (views::render_payment_details(engine, &payment)) (forms::render_operation_forms(&caller, &payment)) };
+            render_page(200, &views::payment_title(&payment), &content)
         }
-        ["messages", hash] => response(200, "text/plain; charset=utf-8", engine.message(hash)?),
+        ["messages", hash] => build_response(200, "text/plain; charset=utf-8", engine.load_message(hash)?),
         _ => return Err(no_route()),
     })
 }
@@ -109,18 +120,24 @@ async fn submit(
     mut fields: FormFields,
 ) -> Result<Response, InterbankError> {
     match segments {
-        ["new"] => Ok(match engine.order(forms::read_order(&fields), caller.name()).await {
-            Ok(payment) => show(payment.id),
+        ["new"] => Ok(match engine.submit_order(forms::read_order(&fields), caller.name()).await {
+            Ok(payment) => redirect_to_payment(payment.id),
             Err(error) => {
-                let content = html! { p role="alert" { (error) } (forms::order(engine, caller, &fields)) };
-                page(error.code().0, "New payment", &content)
+                let content =
+                    html! { p role="alert" { (error) } (forms::render_order_form(engine, caller, &fields)) };
+                render_page(error.http_status_and_code().0, "New payment", &content)
             }
         }),
         ["payments", id, operation] => {
             let [reason, account, loan, outcome, evidence] =
                 ["reason", "account", "loan", "outcome", "evidence"].map(|name| fields.remove(name));
             let request = OperationRequest { reason, account, loan, outcome, evidence };
-            Ok(show(engine.operate(engine.lookup(id)?.id, operation, &request, caller.name()).await?.id))
+            Ok(redirect_to_payment(
+                engine
+                    .perform_operation(engine.lookup_payment(id)?.id, operation, &request, caller.name())
+                    .await?
+                    .id,
+            ))
         }
         _ => Err(no_route()),
     }

@@ -1,10 +1,10 @@
 //! The API's routes for payments, messages and reconciliations.
 
-use super::{decode_segment, error_json, form_fields, json_response, no_route, response};
-use crate::engine::{OperationRequest, OrderRequest, PaymentEngine, run_all};
+use super::{build_response, decode_segment, error_json, form_fields, json_response, no_route};
+use crate::engine::{OperationRequest, OrderRequest, PaymentEngine, run_concurrently};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
-use crate::payment::{PaymentRecord, now_ms, timestamp};
+use crate::payment::{PaymentRecord, now_ms, timestamp_from_ms};
 use crate::payment_file;
 use crate::store::StoreTable;
 use crate::watchlist::WorkList;
@@ -33,7 +33,7 @@ pub(super) fn work_list(name: &str) -> Result<Option<WorkList>, InterbankError> 
 }
 
 /// Handles a request of an authorised caller.
-pub(super) async fn call(
+pub(super) async fn handle_payments_request(
     engine: &PaymentEngine,
     parts: &Parts,
     segments: &[&str],
@@ -50,44 +50,48 @@ pub(super) async fn call(
             if orders.len() > ITEMS_MAX {
                 return Err(InterbankError::invalid("body", "a request has at most 10,000 orders"));
             }
-            order_all(engine, orders, user).await.into()
+            submit_orders(engine, orders, user).await.into()
         }
-        ("POST", ["payments"]) => engine.order(parse(&body)?, user).await?.to_json(),
+        ("POST", ["payments"]) => engine.submit_order(parse(&body)?, user).await?.to_json(),
         ("POST", ["payments", id, operation]) => {
             let request = if body.is_empty() { OperationRequest::default() } else { parse(&body)? };
             engine
-                .operate(engine.lookup(&decode_segment(id)?)?.id, operation, &request, user)
+                .perform_operation(engine.lookup_payment(&decode_segment(id)?)?.id, operation, &request, user)
                 .await?
                 .to_json()
         }
         ("POST", ["files"]) => {
-            let (today, content) = (engine.rules.profile.calendar.date(timestamp(now_ms())), body.clone());
+            let (today, content) =
+                (engine.rules.profile.calendar.local_date(timestamp_from_ms(now_ms())), body.clone());
             let task = tokio::task::spawn_blocking(move || payment_file::read(&content, today));
             let file = task.await.map_err(|error| InterbankError::unavailable("file", error))??;
             engine.register_file(&file.id, &body).await?;
-            json!({"file": file.id, "payments": order_all(engine, file.orders, user).await})
+            json!({"file": file.id, "payments": submit_orders(engine, file.orders, user).await})
         }
         ("GET", ["payments"]) => {
             let list = work_list(query.get("list").map_or("open", String::as_str))?;
             let after = query.remove("after").map(PaymentId::try_from).transpose();
-            let payments =
-                engine.list(list, after.map_err(|cause| InterbankError::invalid("after", cause))?, limit)?;
+            let payments = engine.list_payments(
+                list,
+                after.map_err(|cause| InterbankError::invalid("after", cause))?,
+                limit,
+            )?;
             json!({"payments": payments.iter().map(PaymentRecord::to_json).collect::<Vec<_>>()})
         }
         ("GET", ["payments", id]) => {
-            let payment = engine.lookup(&decode_segment(id)?)?;
+            let payment = engine.lookup_payment(&decode_segment(id)?)?;
             let mut value = payment.to_json();
-            value["failure"] = engine.problem(payment.id).into();
+            value["failure"] = engine.step_failure_reason(payment.id).into();
             value
         }
         ("GET", ["messages", hash]) => {
-            return Ok(response(200, "text/plain; charset=utf-8", engine.message(hash)?));
+            return Ok(build_response(200, "text/plain; charset=utf-8", engine.load_message(hash)?));
         }
         ("GET", ["rejected-messages"]) => {
-            json!({"messages": engine.newest(StoreTable::RejectedMessages, limit)?})
+            json!({"messages": engine.newest_records(StoreTable::RejectedMessages, limit)?})
         }
         ("GET", ["reconciliations"]) => {
-            json!({"reconciliations": engine.newest(StoreTable::Reconciliations, limit)?})
+            json!({"reconciliations": engine.newest_records(StoreTable::Reconciliations, limit)?})
         }
         _ => return Err(no_route()),
     };
@@ -95,10 +99,10 @@ pub(super) async fn call(
 }
 
 /// Places the orders concurrently, and returns a summary or an error for each.
-async fn order_all(engine: &PaymentEngine, orders: Vec<OrderRequest>, user: &str) -> Vec<Value> {
-    let work = orders.into_iter().map(|order| engine.order(order, user)).collect();
-    let results = run_all(work).await.into_iter();
+async fn submit_orders(engine: &PaymentEngine, orders: Vec<OrderRequest>, user: &str) -> Vec<Value> {
+    let work = orders.into_iter().map(|order| engine.submit_order(order, user)).collect();
+    let results = run_concurrently(work).await.into_iter();
     results
-        .map(|result| result.map_or_else(|error| error_json(&error), |payment| payment.summary()))
+        .map(|result| result.map_or_else(|error| error_json(&error), |payment| payment.summary_json()))
         .collect()
 }

@@ -19,18 +19,18 @@ pub struct ApiRequest<'a> {
 
 impl<'a> ApiRequest<'a> {
     /// Returns the segments of the path, without the query string.
-    pub(crate) fn segments(&self) -> Vec<&'a str> {
+    pub(crate) fn path_segments(&self) -> Vec<&'a str> {
         let path = self.path.split_once('?').map_or(self.path, |(path, _)| path);
         path.trim_matches('/').split('/').collect()
     }
 
     /// Returns a parameter of the query string, without decoding it.
-    pub(crate) fn parameter(&self, name: &str) -> Option<&'a str> {
+    pub(crate) fn query_parameter(&self, name: &str) -> Option<&'a str> {
         let (_, query) = self.path.split_once('?')?;
         query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
     }
 
-    pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
+    pub(crate) fn parse_json_body<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
         serde_json::from_slice(self.body).map_err(|error| ApiError::Invalid(error.to_string()))
     }
 }

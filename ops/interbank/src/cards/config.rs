@@ -1,6 +1,6 @@
 //! The `[cards]` table: card programmes and their spending rules by merchant category.
 
-use crate::record_log::{digest, halves};
+use crate::record_log::{hash_fields, split_high_low};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -58,8 +58,8 @@ impl TryFrom<String> for Categories {
 pub(super) struct ProgrammeId(pub(super) u64);
 
 impl ProgrammeId {
-    pub(super) fn of(name: &str) -> Self {
-        Self(halves(digest(&[b"programme", name.as_bytes()])).0 | 1)
+    pub(super) fn from_name(name: &str) -> Self {
+        Self(split_high_low(hash_fields(&[b"programme", name.as_bytes()])).0 | 1)
     }
 }
 
@@ -73,11 +73,11 @@ pub(super) struct CardTerms {
 
 impl CardsConfig {
     pub(super) fn programme_name(&self, id: ProgrammeId) -> Option<&str> {
-        self.programmes.keys().map(String::as_str).find(|name| ProgrammeId::of(name) == id)
+        self.programmes.keys().map(String::as_str).find(|name| ProgrammeId::from_name(name) == id)
     }
 
     /// Returns the terms for a category. A programme that is no longer configured allows nothing.
-    pub(super) fn terms(&self, programme: ProgrammeId, category: Option<u16>) -> CardTerms {
+    pub(super) fn terms_for_category(&self, programme: ProgrammeId, category: Option<u16>) -> CardTerms {
         let lists = |rule: &&CategoryRule| {
             category.is_some_and(|category| rule.categories.iter().any(|range| range.0.contains(&category)))
         };

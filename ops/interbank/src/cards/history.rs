@@ -13,10 +13,12 @@
 use super::api::ApiError;
 use super::config::CardsConfig;
 use super::message::{CardMessage, CardMessageKind};
-use super::registry::{ATTEMPTS_MAX, BankAccounts, Card, contended};
+use super::registry::{ATTEMPTS_MAX, BankAccounts, CardState, contention_error};
 use super::token::check_identifier;
 use super::transaction::{CardStep, CardTransaction, Decline, StepPlan};
-use crate::record_log::{Appended, RecordLedger, RecordLog, customer_of, digest, halves};
+use crate::record_log::{
+    AppendOutcome, RecordLedger, RecordLog, account_customer_number, hash_fields, split_high_low,
+};
 use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags, TransferId};
 
 const STEP_RECORD_CODE: u16 = 9_701;
@@ -25,7 +27,7 @@ const REFUND_CODE: u16 = 9_703;
 const FINAL_BIT: u8 = 128;
 const NO_CATEGORY: u16 = u16::MAX;
 
-fn reversed(transfer: &Transfer) -> Transfer {
+fn swap_debit_and_credit(transfer: &Transfer) -> Transfer {
     Transfer {
         debit_account_id: transfer.credit_account_id,
         credit_account_id: transfer.debit_account_id,
@@ -33,23 +35,23 @@ fn reversed(transfer: &Transfer) -> Transfer {
     }
 }
 
-fn encode(card: &Card, step: &CardStep) -> Transfer {
+fn encode(card: &CardState, step: &CardStep) -> Transfer {
     let message = step.message;
     let [high, low] = message.category.unwrap_or(NO_CATEGORY).to_be_bytes();
     let kind = message.kind as u8 | if message.is_final { FINAL_BIT } else { 0 };
     let record = Transfer {
         amount: Amount::new(step.suspense),
         user_data_128: u128::from(message.key) << 64 | message.amount,
-        user_data_64: halves(step.reserved).1,
+        user_data_64: split_high_low(step.reserved).1,
         user_data_32: u32::from_be_bytes([step.decline.map_or(0, |decline| decline as u8), kind, high, low]),
         ..card.empty_record(STEP_RECORD_CODE)
     };
-    if message.kind == CardMessageKind::Refund { reversed(&record) } else { record }
+    if message.kind == CardMessageKind::Refund { swap_debit_and_credit(&record) } else { record }
 }
 
 fn decode(record: &Transfer) -> Option<CardStep> {
     let [decline, kind, high, low] = record.user_data_32.to_be_bytes();
-    let (key, amount) = halves(record.user_data_128);
+    let (key, amount) = split_high_low(record.user_data_128);
     let message = CardMessage {
         key,
         kind: CardMessageKind::ALL.into_iter().find(|known| *known as u8 == kind & !FINAL_BIT)?,
@@ -70,7 +72,7 @@ pub(super) type StepAndState = (CardStep, CardTransaction);
 /// The events of one card transaction that have been read from or written to the ledger so far.
 pub(super) struct TransactionHistory<'a> {
     ledger: &'a dyn RecordLedger,
-    card: Card,
+    card: CardState,
     /// The hash of the card and the transaction's id. It is the `user_data_128` of the cardholder's transfers.
     pub(super) reference: u128,
     log: RecordLog,
@@ -82,23 +84,23 @@ pub(super) struct TransactionHistory<'a> {
 impl<'a> TransactionHistory<'a> {
     pub(super) fn load(
         ledger: &'a dyn RecordLedger,
-        card: Card,
+        card: CardState,
         transaction: &str,
     ) -> Result<Self, ApiError> {
         check_identifier("transaction", transaction)?;
-        let reference = digest(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
-        let log = RecordLog::new(reference, customer_of(card.account.get()));
+        let reference = hash_fields(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
+        let log = RecordLog::new(reference, account_customer_number(card.account.get()));
         let mut history =
             Self { ledger, card, reference, log, entries: Vec::new(), reservation: TransferId::ZERO };
-        history.refresh()?;
+        history.read_new_records()?;
         Ok(history)
     }
 
-    pub(super) fn state(&self) -> CardTransaction {
+    pub(super) fn current_state(&self) -> CardTransaction {
         self.entries.last().map(|(_, state)| *state).unwrap_or_default()
     }
 
-    fn refresh(&mut self) -> Result<(), ApiError> {
+    fn read_new_records(&mut self) -> Result<(), ApiError> {
         for record in self.log.read_local(self.ledger)? {
             let unreadable =
                 || ApiError::Unavailable(format!("this release cannot read the card record {}", record.id));
@@ -108,11 +110,11 @@ impl<'a> TransactionHistory<'a> {
     }
 
     fn push(&mut self, step: CardStep) {
-        let state = self.state();
+        let state = self.current_state();
         if step.reserved != state.reserved {
             self.reservation = self.next_id(&step, b"reserve");
         }
-        self.entries.push((step, state.after(&step)));
+        self.entries.push((step, state.after_step(&step)));
     }
 
     /// Returns the id of a transfer of the next step. A rejection consumes the id, so each plan has ids of its own.
@@ -124,20 +126,20 @@ impl<'a> TransactionHistory<'a> {
             step.reserved,
             step.suspense,
         ];
-        TransferId::new(digest(&[purpose, &numbers.map(u128::to_be_bytes).concat()]))
+        TransferId::new(hash_fields(&[purpose, &numbers.map(u128::to_be_bytes).concat()]))
     }
 
     /// Returns the transfers on the cardholder's account. A reservation cannot change, so it is resolved and replaced.
-    fn transfers(&self, plan: &StepPlan, expiry_seconds: u32) -> Vec<Transfer> {
-        let (step, reserved) = (&plan.step, self.state().reserved);
+    fn build_cardholder_transfers(&self, plan: &StepPlan, expiry_seconds: u32) -> Vec<Transfer> {
+        let (step, reserved) = (&plan.step, self.current_state().reserved);
         let is_refund = step.message.kind == CardMessageKind::Refund;
         let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
             id: self.next_id(step, purpose),
             debit_account_id: self.card.account,
-            credit_account_id: BankAccounts::of(self.card.currency).settlement,
+            credit_account_id: BankAccounts::for_currency(self.card.currency).settlement,
             amount: Amount::new(amount),
             user_data_128: self.reference,
-            user_data_32: step.message.category.or(self.state().category).unwrap_or_default().into(),
+            user_data_32: step.message.category.or(self.current_state().category).unwrap_or_default().into(),
             flags,
             ..self.card.empty_record(if is_refund { REFUND_CODE } else { PURCHASE_CODE })
         };
@@ -157,28 +159,29 @@ impl<'a> TransactionHistory<'a> {
         }
         if plan.direct > 0 {
             let debit = transfer(b"direct", plan.direct, TransferFlags::NONE);
-            transfers.push(if is_refund { reversed(&debit) } else { debit });
+            transfers.push(if is_refund { swap_debit_and_credit(&debit) } else { debit });
         }
         transfers
     }
 
-    fn append(&mut self, step: CardStep, transfers: &[Transfer]) -> Result<Appended, ApiError> {
+    fn append(&mut self, step: CardStep, transfers: &[Transfer]) -> Result<AppendOutcome, ApiError> {
         let appended = self.log.append(self.ledger, &encode(&self.card, &step), transfers)?;
         match appended {
-            Appended::Done(_) => self.push(step),
-            Appended::Conflict => self.refresh()?,
-            Appended::Rejected(_) => {}
+            AppendOutcome::Done(_) => self.push(step),
+            AppendOutcome::Conflict => self.read_new_records()?,
+            AppendOutcome::Rejected(_) => {}
         }
         Ok(appended)
     }
 
     /// Tries to add a step for a message. Returns `false` if another step was added instead.
     fn try_execute(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
-        let state = self.state();
-        let terms = config.terms(self.card.programme, message.category.or(state.category));
-        for plan in state.plans(message, terms, self.card.is_blocked) {
-            let mut appended = self.append(plan.step, &self.transfers(&plan, terms.expiry_seconds))?;
-            if let Appended::Rejected(status) = appended {
+        let state = self.current_state();
+        let terms = config.terms_for_category(self.card.programme, message.category.or(state.category));
+        for plan in state.candidate_plans(message, terms, self.card.is_blocked) {
+            let mut appended =
+                self.append(plan.step, &self.build_cardholder_transfers(&plan, terms.expiry_seconds))?;
+            if let AppendOutcome::Rejected(status) = appended {
                 if matches!(
                     status,
                     Status::PendingTransferExpired
@@ -186,7 +189,12 @@ impl<'a> TransactionHistory<'a> {
                         | Status::PendingTransferAlreadyPosted
                 ) {
                     self.append(
-                        CardStep { message: CardMessage::TIMEOUT, decline: None, reserved: 0, suspense: 0 },
+                        CardStep {
+                            message: CardMessage::RESERVATION_TIMED_OUT,
+                            decline: None,
+                            reserved: 0,
+                            suspense: 0,
+                        },
                         &[],
                     )?;
                     return Ok(false);
@@ -194,9 +202,12 @@ impl<'a> TransactionHistory<'a> {
                 if !message.kind.is_request() {
                     continue;
                 }
-                appended = self.append(state.record_only(message, Some(Decline::of(status))).step, &[])?;
+                appended = self.append(
+                    state.record_only(message, Some(Decline::from_transfer_status(status))).step,
+                    &[],
+                )?;
             }
-            return Ok(appended != Appended::Conflict);
+            return Ok(appended != AppendOutcome::Conflict);
         }
         Err(ApiError::Unavailable("the ledger rejected every way to book the message".to_owned()))
     }
@@ -217,6 +228,6 @@ impl<'a> TransactionHistory<'a> {
                 None => is_new = self.try_execute(message, config)?,
             }
         }
-        Err(contended())
+        Err(contention_error())
     }
 }

@@ -3,7 +3,7 @@
 use super::api::ApiError;
 use super::config::parse_category;
 use super::token::{CardToken, check_identifier};
-use crate::record_log::{digest, halves};
+use crate::record_log::{hash_fields, split_high_low};
 use fen_terms::Currency;
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +56,7 @@ pub(super) struct CardMessage {
 
 impl CardMessage {
     /// Records that the reservation timed out in the ledger, or that another client resolved it.
-    pub(super) const TIMEOUT: Self =
+    pub(super) const RESERVATION_TIMED_OUT: Self =
         Self { key: 0, kind: CardMessageKind::Expire, amount: 0, category: None, is_final: true };
 }
 
@@ -94,7 +94,7 @@ pub(super) fn format_amount(amount: u128, currency: Currency) -> String {
 }
 
 impl MessageRequest {
-    pub(super) fn token(&self) -> Result<CardToken, ApiError> {
+    pub(super) fn parse_card_token(&self) -> Result<CardToken, ApiError> {
         CardToken::parse(&self.card)
     }
 
@@ -143,7 +143,7 @@ impl MessageRequest {
             (_, Some(_)) => return Err(invalid("only a capture can have the field final")),
             (_, None) => kind == CardMessageKind::Present || self.amount.is_none(),
         };
-        let key = halves(digest(&[b"message", self.id.as_bytes()])).0.max(1);
+        let key = split_high_low(hash_fields(&[b"message", self.id.as_bytes()])).0.max(1);
         Ok(CardMessage { key, kind, amount, category, is_final })
     }
 }

@@ -3,47 +3,47 @@
 //! The model follows the manual. It shares no code with the product, and keeps plain balances instead of reservations,
 //! plans and records. `FEN_CARD_SEEDS` sets the number of seeds.
 
-use super::test_bank::{Fault, TestBank, message};
+use super::test_bank::{TestBank, WriteFault, sample_card_message};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 struct MessageRng(u64);
 
 impl MessageRng {
-    fn below(&mut self, bound: usize) -> usize {
+    fn random_below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(self.0 >> 33).unwrap() % bound
     }
 
-    fn euros(&mut self, max: usize) -> i64 {
-        i64::try_from(1 + self.below(max)).unwrap()
+    fn random_euros(&mut self, max: usize) -> i64 {
+        i64::try_from(1 + self.random_below(max)).unwrap()
     }
 
-    fn kills(&mut self) -> Vec<Fault> {
+    fn random_faults(&mut self) -> Vec<WriteFault> {
         let fault = |choice| match choice {
-            0 => Fault::KillBefore,
-            1 => Fault::KillAfter,
-            2 => Fault::Repeat,
-            _ => Fault::None,
+            0 => WriteFault::KillBefore,
+            1 => WriteFault::KillAfter,
+            2 => WriteFault::Repeat,
+            _ => WriteFault::None,
         };
-        (0..3).map(|_| fault(self.below(8))).collect()
+        (0..3).map(|_| fault(self.random_below(8))).collect()
     }
 }
 
-fn seeds() -> std::ops::Range<u64> {
+fn test_seeds() -> std::ops::Range<u64> {
     0..std::env::var("FEN_CARD_SEEDS").map_or(20, |count| count.parse().unwrap())
 }
 
-fn text<'a>(message: &'a Value, field: &str) -> &'a str {
+fn string_field<'a>(message: &'a Value, field: &str) -> &'a str {
     message[field].as_str().unwrap()
 }
 
-fn euros(value: &Value) -> i64 {
+fn parse_whole_euros(value: &Value) -> i64 {
     value.as_str().map_or(0, |text| text.strip_suffix(".00").unwrap().parse().unwrap())
 }
 
 /// Returns the messages of several purchases in a nearly correct order, some of them twice.
-fn deliveries(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
+fn random_message_sequence(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
     let later = [
         "increment",
         "increment",
@@ -58,16 +58,19 @@ fn deliveries(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
     ];
     let mut timed = Vec::new();
     for transaction in 0..8 {
-        let (card, category) =
-            (cards[rng.below(cards.len())], ["5411", "5411", "5814", "5813", "7995"][rng.below(5)]);
-        for index in 0..2 + rng.below(5) {
-            let kind = if index == 0 { "authorise" } else { later[rng.below(later.len())] };
-            let has_no_amount = kind == "expire" || (kind == "reverse" && rng.below(3) == 0);
-            let amount = if has_no_amount { 0 } else { rng.euros(if index == 0 { 70 } else { 30 }) };
-            let mut message = message(card, &format!("T{transaction}"), &format!("M{index}"), kind, amount);
+        let (card, category) = (
+            cards[rng.random_below(cards.len())],
+            ["5411", "5411", "5814", "5813", "7995"][rng.random_below(5)],
+        );
+        for index in 0..2 + rng.random_below(5) {
+            let kind = if index == 0 { "authorise" } else { later[rng.random_below(later.len())] };
+            let has_no_amount = kind == "expire" || (kind == "reverse" && rng.random_below(3) == 0);
+            let amount = if has_no_amount { 0 } else { rng.random_euros(if index == 0 { 70 } else { 30 }) };
+            let mut message =
+                sample_card_message(card, &format!("T{transaction}"), &format!("M{index}"), kind, amount);
             message["mcc"] = category.into();
-            for _ in 0..=rng.below(2) {
-                timed.push((8 * transaction + 5 * index + rng.below(12), message.clone()));
+            for _ in 0..=rng.random_below(2) {
+                timed.push((8 * transaction + 5 * index + rng.random_below(12), message.clone()));
             }
         }
     }
@@ -76,7 +79,7 @@ fn deliveries(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
 }
 
 #[derive(Default)]
-struct Purchase {
+struct ModelPurchase {
     approved: i64,
     reversed: i64,
     captured: i64,
@@ -94,14 +97,14 @@ struct CardModel {
     owed: i64,
     now: u64,
     is_blocked: bool,
-    purchases: BTreeMap<String, Purchase>,
+    purchases: BTreeMap<String, ModelPurchase>,
     /// The situations that have occurred.
     seen: BTreeSet<&'static str>,
 }
 
 impl CardModel {
-    fn balances(&self) -> [i64; 4] {
-        let sum = |field: fn(&Purchase) -> i64| self.purchases.values().map(field).sum();
+    fn expected_balances(&self) -> [i64; 4] {
+        let sum = |field: fn(&ModelPurchase) -> i64| self.purchases.values().map(field).sum();
         [self.balance, sum(|purchase| purchase.held), self.owed, sum(|purchase| purchase.unpaid)]
     }
 
@@ -117,15 +120,17 @@ impl CardModel {
         }
     }
 
-    fn deliver(&mut self, message: &Value) -> &'static str {
-        let available = self.balance - self.balances()[1];
-        let purchase = self.purchases.entry(text(message, "transaction").to_owned()).or_default();
-        if let Some(result) = purchase.results.get(text(message, "id")) {
+    fn apply_message(&mut self, message: &Value) -> &'static str {
+        let available = self.balance - self.expected_balances()[1];
+        let purchase = self.purchases.entry(string_field(message, "transaction").to_owned()).or_default();
+        if let Some(result) = purchase.results.get(string_field(message, "id")) {
             return result;
         }
-        let (kind, amount, held_before) = (text(message, "type"), euros(&message["amount"]), purchase.held);
+        let (kind, amount, held_before) =
+            (string_field(message, "type"), parse_whole_euros(&message["amount"]), purchase.held);
         let has_rules = message["card"] == "tok_meals";
-        let is_forbidden = has_rules && (self.is_blocked || ["5813", "7995"].contains(&text(message, "mcc")));
+        let is_forbidden =
+            has_rules && (self.is_blocked || ["5813", "7995"].contains(&string_field(message, "mcc")));
         let mut result = "accepted";
         match kind {
             "authorise" | "increment" => {
@@ -177,7 +182,7 @@ impl CardModel {
         if purchase.held != held_before {
             purchase.expires_at = self.now + 100;
         }
-        purchase.results.insert(text(message, "id").to_owned(), result);
+        purchase.results.insert(string_field(message, "id").to_owned(), result);
         self.seen.insert(result);
         result
     }
@@ -186,12 +191,12 @@ impl CardModel {
 #[test]
 fn results_and_balances_follow_the_model() {
     let mut seen = BTreeSet::new();
-    for seed in seeds() {
+    for seed in test_seeds() {
         let (mut rng, bank) = (MessageRng(seed), TestBank::with_balance(150));
         let mut model = CardModel { balance: 150, ..CardModel::default() };
-        let messages = deliveries(&mut rng, &["tok_any", "tok_meals"]);
+        let messages = random_message_sequence(&mut rng, &["tok_any", "tok_meals"]);
         for (index, message) in messages.iter().enumerate() {
-            match rng.below(24) {
+            match rng.random_below(24) {
                 0 | 1 => {
                     // No multiple of this is the timeout, so the ledger's nanoseconds do not matter.
                     bank.wait(60);
@@ -204,29 +209,47 @@ fn results_and_balances_follow_the_model() {
                 3 => {
                     model.is_blocked = !model.is_blocked;
                     let path = if model.is_blocked { "/tok_meals/block" } else { "/tok_meals/unblock" };
-                    assert_eq!(bank.call("POST", path, &json!({})).0, 200);
+                    assert_eq!(bank.send_request("POST", path, &json!({})).0, 200);
                 }
                 _ => {}
             }
-            let rival = &messages[(index + rng.below(3)).min(messages.len() - 1)];
-            let faults = if rng.below(4) == 0 { vec![Fault::Overtake(rival.clone())] } else { rng.kills() };
+            let rival = &messages[(index + rng.random_below(3)).min(messages.len() - 1)];
+            let faults = if rng.random_below(4) == 0 {
+                vec![WriteFault::Overtake(rival.clone())]
+            } else {
+                rng.random_faults()
+            };
             let (response, overtaking) = bank.send_with_faults(message, faults);
             for response in overtaking {
-                assert_eq!(response["result"], model.deliver(rival), "seed {seed}: {rival}");
+                assert_eq!(response["result"], model.apply_message(rival), "seed {seed}: {rival}");
                 model.seen.insert("overtaken");
             }
             let response = response.unwrap_or_else(|| {
                 model.seen.insert("killed");
-                bank.call("POST", "/messages", message).1
+                bank.send_request("POST", "/messages", message).1
             });
-            assert_eq!(response["result"], model.deliver(message), "seed {seed}: {message}: {response}");
-            assert_eq!(bank.balances(), model.balances(), "seed {seed}: {message}: {response}");
+            assert_eq!(
+                response["result"],
+                model.apply_message(message),
+                "seed {seed}: {message}: {response}"
+            );
+            assert_eq!(
+                bank.balances_in_euros(),
+                model.expected_balances(),
+                "seed {seed}: {message}: {response}"
+            );
         }
         for message in &messages {
-            let path = format!("/{}/transactions/{}", text(message, "card"), text(message, "transaction"));
-            let (shown, expected) =
-                (bank.call("GET", &path, &json!({})).1, &model.purchases[text(message, "transaction")]);
-            let totals = ["approved", "captured", "reserved"].map(|field| euros(&shown[field]));
+            let path = format!(
+                "/{}/transactions/{}",
+                string_field(message, "card"),
+                string_field(message, "transaction")
+            );
+            let (shown, expected) = (
+                bank.send_request("GET", &path, &json!({})).1,
+                &model.purchases[string_field(message, "transaction")],
+            );
+            let totals = ["approved", "captured", "reserved"].map(|field| parse_whole_euros(&shown[field]));
             assert_eq!(totals, [expected.approved, expected.captured, expected.held], "seed {seed}: {shown}");
             assert_eq!(shown["closed"], expected.is_closed, "seed {seed}: {shown}");
         }
@@ -238,16 +261,17 @@ fn results_and_balances_follow_the_model() {
 /// With enough funds, the balances depend only on the set of messages. Killed deliveries are repeated at any later time.
 #[test]
 fn balances_do_not_depend_on_the_order_of_messages() {
-    for seed in seeds() {
+    for seed in test_seeds() {
         let (mut rng, bank) = (MessageRng(seed), TestBank::with_balance(10_000));
-        let mut queue = deliveries(&mut rng, &["tok_any"]);
+        let mut queue = random_message_sequence(&mut rng, &["tok_any"]);
         queue.retain(|message| message["type"] != "authorise" || message["id"] == "M0");
         let distinct: BTreeMap<String, Value> =
             queue.iter().map(|message| (message.to_string(), message.clone())).collect();
         let (mut spent, mut open, mut closed) = (0, BTreeMap::<&str, i64>::new(), BTreeSet::new());
         for message in distinct.values() {
-            let (transaction, amount) = (text(message, "transaction"), euros(&message["amount"]));
-            let (paid, held) = match text(message, "type") {
+            let (transaction, amount) =
+                (string_field(message, "transaction"), parse_whole_euros(&message["amount"]));
+            let (paid, held) = match string_field(message, "type") {
                 "authorise" | "increment" => (0, amount),
                 "capture" | "present" => (amount, -amount),
                 "refund" => (-amount, 0),
@@ -265,11 +289,11 @@ fn balances_do_not_depend_on_the_order_of_messages() {
             .map(|(_, held)| 0.max(*held))
             .sum();
         while !queue.is_empty() {
-            let message = queue.swap_remove(rng.below(queue.len()));
-            if bank.send_with_faults(&message, rng.kills()).0.is_none() {
+            let message = queue.swap_remove(rng.random_below(queue.len()));
+            if bank.send_with_faults(&message, rng.random_faults()).0.is_none() {
                 queue.push(message);
             }
         }
-        assert_eq!(bank.balances(), [10_000 - spent, held, spent, 0], "seed {seed}");
+        assert_eq!(bank.balances_in_euros(), [10_000 - spent, held, spent, 0], "seed {seed}");
     }
 }

@@ -7,8 +7,10 @@
 use super::api::ApiError;
 use super::config::ProgrammeId;
 use super::token::CardToken;
-use crate::record_log::{Appended, RecordLedger, RecordLog, customer_of, digest, halves};
-use crate::store::locked;
+use crate::record_log::{
+    AppendOutcome, RecordLedger, RecordLog, account_customer_number, hash_fields, split_high_low,
+};
+use crate::store::lock_ignoring_poison;
 use fen_book::{Account, AccountFlags, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
 use fen_connection::Connection;
 use fen_terms::Currency;
@@ -33,7 +35,7 @@ pub(super) struct BankAccounts {
 }
 
 impl BankAccounts {
-    pub(super) fn of(currency: Currency) -> Self {
+    pub(super) fn for_currency(currency: Currency) -> Self {
         // The last byte matches no control, clearing or general ledger account.
         let id = |purpose: u128| {
             AccountId::new(
@@ -45,7 +47,7 @@ impl BankAccounts {
 
     /// Opens the accounts unless they exist. Opening needs more rights than looking up, so it comes second.
     fn open(ledger: &dyn Connection, currency: Currency) -> Result<(), ApiError> {
-        let Self { settlement, suspense } = Self::of(currency);
+        let Self { settlement, suspense } = Self::for_currency(currency);
         for (id, code) in [(settlement, SETTLEMENT_ACCOUNT_CODE), (suspense, SUSPENSE_ACCOUNT_CODE)] {
             if ledger.account(id)?.is_some() {
                 continue;
@@ -71,7 +73,7 @@ impl BankAccounts {
 
 /// The state of a card.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Card {
+pub(super) struct CardState {
     pub(super) token: CardToken,
     pub(super) account: AccountId,
     pub(super) currency: Currency,
@@ -79,7 +81,7 @@ pub(super) struct Card {
     pub(super) is_blocked: bool,
 }
 
-pub(super) fn contended() -> ApiError {
+pub(super) fn contention_error() -> ApiError {
     ApiError::Unavailable("too many concurrent requests for this card; retry".to_owned())
 }
 
@@ -87,9 +89,12 @@ fn unknown_card() -> ApiError {
     ApiError::NotFound("the card is not registered".to_owned())
 }
 
-impl Card {
+impl CardState {
     fn status_log(&self) -> RecordLog {
-        RecordLog::new(digest(&[b"status", &self.token.0.to_be_bytes()]), customer_of(self.account.get()))
+        RecordLog::new(
+            hash_fields(&[b"status", &self.token.0.to_be_bytes()]),
+            account_customer_number(self.account.get()),
+        )
     }
 
     fn from_registration(token: CardToken, record: &Transfer) -> Option<Self> {
@@ -104,7 +109,7 @@ impl Card {
 
     /// Returns a transfer of nothing from the suspense account to the settlement account.
     pub(super) fn empty_record(&self, code: u16) -> Transfer {
-        let accounts = BankAccounts::of(self.currency);
+        let accounts = BankAccounts::for_currency(self.currency);
         Transfer {
             debit_account_id: accounts.suspense,
             credit_account_id: accounts.settlement,
@@ -118,7 +123,7 @@ impl Card {
 /// The registered cards.
 pub(super) struct CardRegistry {
     pub(super) ledger: Arc<dyn RecordLedger>,
-    registrations: Mutex<HashMap<u128, Card>>,
+    registrations: Mutex<HashMap<u128, CardState>>,
 }
 
 impl CardRegistry {
@@ -127,17 +132,17 @@ impl CardRegistry {
     }
 
     fn registration_log(token: CardToken) -> RecordLog {
-        RecordLog::new(token.0, halves(token.0).0)
+        RecordLog::new(token.0, split_high_low(token.0).0)
     }
 
     /// Returns a card as it was registered.
-    fn registration(&self, token: CardToken) -> Result<Option<Card>, ApiError> {
-        if let Some(card) = locked(&self.registrations).get(&token.0) {
+    fn find_registration(&self, token: CardToken) -> Result<Option<CardState>, ApiError> {
+        if let Some(card) = lock_ignoring_poison(&self.registrations).get(&token.0) {
             return Ok(Some(*card));
         }
         let records = Self::registration_log(token).read_local(&*self.ledger)?;
-        let card = records.first().and_then(|record| Card::from_registration(token, record));
-        let mut registrations = locked(&self.registrations);
+        let card = records.first().and_then(|record| CardState::from_registration(token, record));
+        let mut registrations = lock_ignoring_poison(&self.registrations);
         if registrations.len() == CACHED_CARDS_MAX {
             registrations.clear();
         }
@@ -146,29 +151,29 @@ impl CardRegistry {
     }
 
     /// Returns a card, and the end of its status log.
-    fn read(&self, token: CardToken) -> Result<(Card, RecordLog), ApiError> {
-        let card = self.registration(token)?.ok_or_else(unknown_card)?;
+    fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), ApiError> {
+        let card = self.find_registration(token)?.ok_or_else(unknown_card)?;
         let mut log = card.status_log();
         let is_blocked = log.read_local(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
-        Ok((Card { is_blocked, ..card }, log))
+        Ok((CardState { is_blocked, ..card }, log))
     }
 
-    pub(super) fn load(&self, token: CardToken) -> Result<Card, ApiError> {
+    pub(super) fn load(&self, token: CardToken) -> Result<CardState, ApiError> {
         Ok(self.read(token)?.0)
     }
 
     /// Registers a card. Its account and programme never change.
-    pub(super) fn issue(
+    pub(super) fn register_card(
         &self,
         token: CardToken,
         account: AccountId,
         programme: ProgrammeId,
-    ) -> Result<Card, ApiError> {
+    ) -> Result<CardState, ApiError> {
         let ledger: &dyn Connection = &*self.ledger;
         let found = ledger
             .account(account)?
             .ok_or_else(|| ApiError::Invalid("the account does not exist".to_owned()))?;
-        let is_customers = halves(account.get()).0 != u64::MAX
+        let is_customers = split_high_low(account.get()).0 != u64::MAX
             && found.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         let currency =
             Currency::from_number(found.ledger.get()).filter(|_| is_customers).ok_or_else(|| {
@@ -181,7 +186,8 @@ impl CardRegistry {
         let record = Transfer {
             user_data_128: account.get(),
             user_data_64: programme.0,
-            ..Card { token, account, currency, programme, is_blocked: false }.empty_record(CARD_RECORD_CODE)
+            ..CardState { token, account, currency, programme, is_blocked: false }
+                .empty_record(CARD_RECORD_CODE)
         };
         // If the token is registered, this conflicts and changes nothing.
         Self::registration_log(token).append(ledger, &record, &[])?;
@@ -191,16 +197,16 @@ impl CardRegistry {
         card.filter(|card| (card.account, card.programme) == (account, programme)).ok_or_else(conflict)
     }
 
-    pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<Card, ApiError> {
+    pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<CardState, ApiError> {
         for _ in 0..ATTEMPTS_MAX {
             let (card, mut log) = self.read(token)?;
             let record = Transfer { user_data_32: is_blocked.into(), ..card.empty_record(CARD_RECORD_CODE) };
             if card.is_blocked == is_blocked
-                || matches!(log.append(&*self.ledger, &record, &[])?, Appended::Done(_))
+                || matches!(log.append(&*self.ledger, &record, &[])?, AppendOutcome::Done(_))
             {
-                return Ok(Card { is_blocked, ..card });
+                return Ok(CardState { is_blocked, ..card });
             }
         }
-        Err(contended())
+        Err(contention_error())
     }
 }

@@ -1,7 +1,7 @@
 //! An in-memory ledger with cardholders, and a connection to it that injects faults.
 
 use super::registry::BankAccounts;
-use super::{ApiRequest, Cards};
+use super::{ApiRequest, CardService};
 use crate::record_log::RecordLedger;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Reply, Timestamp, Transfer, TransferId,
@@ -12,7 +12,7 @@ use fen_terms::Currency;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
-const CONFIG: &str = r#"
+const TEST_CONFIG_TOML: &str = r#"
 expiry_seconds = 100
 [[programmes.meals]]
 categories = ["5813"]
@@ -21,13 +21,13 @@ deny = true
 categories = ["5411", "5812-5814"]
 transaction_max = 6000
 "#;
-const EUR: LedgerCode = LedgerCode::new(978);
-const CASH: u128 = 1;
+const EUR_LEDGER: LedgerCode = LedgerCode::new(978);
+const CASH_ACCOUNT: u128 = 1;
 /// The account of the cards `tok_any`, which has no rules, and `tok_meals`.
-pub(super) const HOLDER: u128 = 1_001;
+pub(super) const CARDHOLDER_ACCOUNT: u128 = 1_001;
 
 /// An event at a write to the ledger.
-pub(super) enum Fault {
+pub(super) enum WriteFault {
     None,
     /// The process dies before the write reaches the ledger.
     KillBefore,
@@ -42,7 +42,7 @@ pub(super) enum Fault {
 /// A connection that consumes one fault with each write.
 struct FaultyConnection {
     ledger: Arc<Ledger>,
-    faults: Mutex<std::vec::IntoIter<Fault>>,
+    faults: Mutex<std::vec::IntoIter<WriteFault>>,
     overtaking_responses: Mutex<Vec<Value>>,
 }
 
@@ -60,13 +60,13 @@ impl Connection for FaultyConnection {
     fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
         let killed = Err(ConnectionError::Unreachable("killed".to_owned()));
         let fault = self.faults.lock().unwrap().next();
-        match fault.unwrap_or(Fault::None) {
-            Fault::None => {}
-            Fault::KillBefore => return killed,
-            Fault::KillAfter => return self.submit(command)?.wait().and(killed),
-            Fault::Repeat => drop(self.submit(command.clone())?.wait()?),
-            Fault::Overtake(message) => {
-                let (_, response) = call(self.ledger.clone(), "POST", "/messages", &message);
+        match fault.unwrap_or(WriteFault::None) {
+            WriteFault::None => {}
+            WriteFault::KillBefore => return killed,
+            WriteFault::KillAfter => return self.submit(command)?.wait().and(killed),
+            WriteFault::Repeat => drop(self.submit(command.clone())?.wait()?),
+            WriteFault::Overtake(message) => {
+                let (_, response) = send_to_new_instance(self.ledger.clone(), "POST", "/messages", &message);
                 self.overtaking_responses.lock().unwrap().push(response);
             }
         }
@@ -81,22 +81,27 @@ impl Connection for FaultyConnection {
         Connection::execute_line(&*self.ledger, line)
     }
 
-    fn shards(&self) -> Option<usize> {
+    fn shard_count(&self) -> Option<usize> {
         None
     }
 }
 
 /// Sends a request to a new instance, so that no test can rely on an instance's memory.
-fn call(ledger: Arc<dyn RecordLedger>, method: &str, path: &str, body: &Value) -> (u16, Value) {
+fn send_to_new_instance(
+    ledger: Arc<dyn RecordLedger>,
+    method: &str,
+    path: &str,
+    body: &Value,
+) -> (u16, Value) {
     static PARSED: std::sync::LazyLock<super::CardsConfig> =
-        std::sync::LazyLock::new(|| toml::from_str(CONFIG).unwrap());
+        std::sync::LazyLock::new(|| toml::from_str(TEST_CONFIG_TOML).unwrap());
     let (path, body) = (format!("/v1/cards{path}"), body.to_string());
     let request = ApiRequest { method, path: &path, body: body.as_bytes(), caller: "processor" };
-    Cards::new(&PARSED, ledger).handle(&request).unwrap()
+    CardService::new(&PARSED, ledger).handle_request(&request).unwrap()
 }
 
 /// Returns a message. The amount is in whole euros, and zero omits it.
-pub(super) fn message(card: &str, transaction: &str, id: &str, kind: &str, euros: i64) -> Value {
+pub(super) fn sample_card_message(card: &str, transaction: &str, id: &str, kind: &str, euros: i64) -> Value {
     let mut message =
         json!({"card": card, "transaction": transaction, "id": id, "type": kind, "mcc": "5411"});
     if kind == "final" {
@@ -117,20 +122,23 @@ impl TestBank {
         let bank = Self { ledger: Arc::new(Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000))) };
         let account = |id, flags| Account {
             id: AccountId::new(id),
-            ledger: EUR,
+            ledger: EUR_LEDGER,
             code: Code::new(1),
             flags,
             ..Account::default()
         };
         let accounts = [
-            account(CASH, AccountFlags::NONE),
-            account(HOLDER, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
+            account(CASH_ACCOUNT, AccountFlags::NONE),
+            account(CARDHOLDER_ACCOUNT, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
         ];
         bank.ledger.create_accounts(&accounts).unwrap();
         bank.deposit(1, euros);
         for (card, programme) in [("tok_any", None), ("tok_meals", Some("meals"))] {
-            let (status, body) =
-                bank.call("POST", "", &json!({"card": card, "account": "1001", "programme": programme}));
+            let (status, body) = bank.send_request(
+                "POST",
+                "",
+                &json!({"card": card, "account": "1001", "programme": programme}),
+            );
             assert_eq!(status, 200, "{body}");
         }
         bank
@@ -139,23 +147,23 @@ impl TestBank {
     pub(super) fn deposit(&self, id: u128, euros: u32) {
         let transfer = Transfer {
             id: TransferId::new(id),
-            debit_account_id: AccountId::new(CASH),
-            credit_account_id: AccountId::new(HOLDER),
+            debit_account_id: AccountId::new(CASH_ACCOUNT),
+            credit_account_id: AccountId::new(CARDHOLDER_ACCOUNT),
             amount: Amount::new(u128::from(euros) * 100),
-            ledger: EUR,
+            ledger: EUR_LEDGER,
             code: Code::new(1),
             ..Transfer::default()
         };
         assert_eq!(self.ledger.create_transfers(&[transfer]).unwrap()[0].status.name(), "created");
     }
 
-    pub(super) fn call(&self, method: &str, path: &str, body: &Value) -> (u16, Value) {
-        call(self.ledger.clone(), method, path, body)
+    pub(super) fn send_request(&self, method: &str, path: &str, body: &Value) -> (u16, Value) {
+        send_to_new_instance(self.ledger.clone(), method, path, body)
     }
 
     /// Sends a valid message, and returns the decline reason or the result.
     pub(super) fn send(&self, message: &Value) -> String {
-        let (status, response) = self.call("POST", "/messages", message);
+        let (status, response) = self.send_request("POST", "/messages", message);
         assert_eq!(status, 200, "{message}: {response}");
         response["reason"].as_str().or(response["result"].as_str()).unwrap().to_owned()
     }
@@ -164,14 +172,14 @@ impl TestBank {
     pub(super) fn send_with_faults(
         &self,
         message: &Value,
-        faults: Vec<Fault>,
+        faults: Vec<WriteFault>,
     ) -> (Option<Value>, Vec<Value>) {
         let connection = Arc::new(FaultyConnection {
             ledger: self.ledger.clone(),
             faults: Mutex::new(faults.into_iter()),
             overtaking_responses: Mutex::default(),
         });
-        let (status, response) = call(connection.clone(), "POST", "/messages", message);
+        let (status, response) = send_to_new_instance(connection.clone(), "POST", "/messages", message);
         assert!(status == 200 || response["error"]["message"] == "killed", "{message}: {response}");
         let overtaking = connection.overtaking_responses.lock().unwrap().clone();
         ((status == 200).then_some(response), overtaking)
@@ -179,11 +187,11 @@ impl TestBank {
 
     /// Returns, in whole euros: the holder's balance and reservations, the amount owed to the processor, and the debit
     /// balance of the suspense account.
-    pub(super) fn balances(&self) -> [i64; 4] {
-        let accounts = BankAccounts::of(Currency::from_code("EUR").unwrap());
+    pub(super) fn balances_in_euros(&self) -> [i64; 4] {
+        let accounts = BankAccounts::for_currency(Currency::from_code("EUR").unwrap());
         let found = self
             .ledger
-            .lookup_accounts(&[AccountId::new(HOLDER), accounts.settlement, accounts.suspense])
+            .lookup_accounts(&[AccountId::new(CARDHOLDER_ACCOUNT), accounts.settlement, accounts.suspense])
             .unwrap();
         let euros = |amount: Amount| {
             assert_eq!(amount.get() % 100, 0);

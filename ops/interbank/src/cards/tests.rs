@@ -1,7 +1,7 @@
 //! Examples of the card API, and the cases that the model leaves out.
 
 use super::CardsConfig;
-use super::test_bank::{HOLDER, TestBank, message};
+use super::test_bank::{CARDHOLDER_ACCOUNT, TestBank, sample_card_message};
 use super::token::CardToken;
 use crate::record_log::RecordLog;
 use fen_book::home::{Path, path};
@@ -9,11 +9,11 @@ use fen_book::{AccountId, Transfer};
 use fen_connection::Connection;
 use serde_json::{Value, json};
 
-fn any(id: &str, kind: &str, euros: i64) -> Value {
-    message("tok_any", "T", id, kind, euros)
+fn unrestricted_card_message(id: &str, kind: &str, euros: i64) -> Value {
+    sample_card_message("tok_any", "T", id, kind, euros)
 }
 
-fn with(mut message: Value, field: &str, value: Value) -> Value {
+fn with_field(mut message: Value, field: &str, value: Value) -> Value {
     message[field] = value;
     message
 }
@@ -40,49 +40,66 @@ fn hotel_stay_is_captured_in_parts() {
         ("1", "authorise", 200, "approved", [300, 0, 200, 0]),
     ] {
         assert_eq!(
-            (bank.send(&any(id, kind, euros)).as_str(), bank.balances()),
+            (bank.send(&unrestricted_card_message(id, kind, euros)).as_str(), bank.balances_in_euros()),
             (result, balances),
             "message {id}"
         );
     }
-    let (_, repeated) = bank.call("POST", "/messages", &any("5", "capture", 120));
+    let (_, repeated) =
+        bank.send_request("POST", "/messages", &unrestricted_card_message("5", "capture", 120));
     assert_eq!(
         (&repeated["duplicate"], &repeated["transaction"]["reserved"]),
         (&json!(true), &json!("180.00"))
     );
-    assert_eq!(bank.call("POST", "/messages", &any("5", "capture", 121)).0, 409);
+    assert_eq!(
+        bank.send_request("POST", "/messages", &unrestricted_card_message("5", "capture", 121)).0,
+        409
+    );
 }
 
 #[test]
 fn rules_decline_requests_and_divert_forced_presentments() {
     let bank = TestBank::with_balance(500);
     let send = |transaction, kind, euros, category| {
-        bank.send(&with(message("tok_meals", transaction, kind, kind, euros), "mcc", json!(category)))
+        bank.send(&with_field(
+            sample_card_message("tok_meals", transaction, kind, kind, euros),
+            "mcc",
+            json!(category),
+        ))
     };
     assert_eq!(send("A", "authorise", 60, "5812"), "approved");
     assert_eq!(send("A", "increment", 1, "5812"), "exceeds_limit");
     assert_eq!(send("B", "authorise", 5, "5813"), "category_not_allowed");
     assert_eq!(send("C", "authorise", 5, "7995"), "category_not_allowed");
     assert_eq!(send("C", "present", 5, "7995"), "accepted");
-    assert_eq!(bank.call("POST", "/tok_meals/block", &json!({})).1["status"], "blocked");
+    assert_eq!(bank.send_request("POST", "/tok_meals/block", &json!({})).1["status"], "blocked");
     assert_eq!(send("D", "authorise", 5, "5411"), "card_blocked");
     assert_eq!(send("A", "final", 66, "5812"), "accepted");
-    assert_eq!(bank.balances(), [434, 0, 71, 5]);
+    assert_eq!(bank.balances_in_euros(), [434, 0, 71, 5]);
 }
 
 #[test]
 fn captures_are_booked_after_the_account_is_frozen() {
     let bank = TestBank::with_balance(100);
-    assert_eq!(bank.send(&any("1", "authorise", 80)), "approved");
+    assert_eq!(bank.send(&unrestricted_card_message("1", "authorise", 80)), "approved");
     execute(&bank, &json!({"op": "hold", "account_id": 1001, "reference": 7}));
     // No new reservation is possible: a reversal keeps the old one, and a capture loses the remainder.
     assert_eq!(
-        (bank.send(&any("2", "reverse", 10)).as_str(), bank.balances()),
+        (bank.send(&unrestricted_card_message("2", "reverse", 10)).as_str(), bank.balances_in_euros()),
         ("accepted", [100, 80, 0, 0])
     );
-    assert_eq!((bank.send(&any("3", "capture", 30)).as_str(), bank.balances()), ("accepted", [70, 0, 30, 0]));
-    assert_eq!((bank.send(&any("4", "final", 40)).as_str(), bank.balances()), ("accepted", [70, 0, 70, 40]));
-    assert_eq!((bank.send(&any("5", "refund", 50)).as_str(), bank.balances()), ("accepted", [80, 0, 20, 0]));
+    assert_eq!(
+        (bank.send(&unrestricted_card_message("3", "capture", 30)).as_str(), bank.balances_in_euros()),
+        ("accepted", [70, 0, 30, 0])
+    );
+    assert_eq!(
+        (bank.send(&unrestricted_card_message("4", "final", 40)).as_str(), bank.balances_in_euros()),
+        ("accepted", [70, 0, 70, 40])
+    );
+    assert_eq!(
+        (bank.send(&unrestricted_card_message("5", "refund", 50)).as_str(), bank.balances_in_euros()),
+        ("accepted", [80, 0, 20, 0])
+    );
 }
 
 fn close(bank: &TestBank, account: u128) {
@@ -94,15 +111,15 @@ fn close(bank: &TestBank, account: u128) {
 #[test]
 fn closed_account_sends_captures_and_refunds_to_suspense() {
     let bank = TestBank::with_balance(100);
-    assert_eq!(bank.send(&any("1", "authorise", 80)), "approved");
-    close(&bank, HOLDER);
-    assert_eq!(bank.send(&message("tok_any", "U", "1", "authorise", 1)), "account_restricted");
+    assert_eq!(bank.send(&unrestricted_card_message("1", "authorise", 80)), "approved");
+    close(&bank, CARDHOLDER_ACCOUNT);
+    assert_eq!(bank.send(&sample_card_message("tok_any", "U", "1", "authorise", 1)), "account_restricted");
     assert_eq!(
-        (bank.send(&any("2", "capture", 30)).as_str(), bank.balances()),
+        (bank.send(&unrestricted_card_message("2", "capture", 30)).as_str(), bank.balances_in_euros()),
         ("accepted", [100, 0, 30, 30])
     );
     assert_eq!(
-        (bank.send(&any("3", "refund", 45)).as_str(), bank.balances()),
+        (bank.send(&unrestricted_card_message("3", "refund", 45)).as_str(), bank.balances_in_euros()),
         ("accepted", [100, 0, -15, -15])
     );
 }
@@ -110,30 +127,35 @@ fn closed_account_sends_captures_and_refunds_to_suspense() {
 #[test]
 fn transaction_continues_after_its_records_were_rejected() {
     let bank = TestBank::with_balance(100);
-    assert_eq!(bank.send(&any("1", "authorise", 80)), "approved");
-    let suspense =
-        bank.call("GET", "/tok_any", &json!({})).1["suspense_account"].as_str().unwrap().parse::<AccountId>();
+    assert_eq!(bank.send(&unrestricted_card_message("1", "authorise", 80)), "approved");
+    let suspense = bank.send_request("GET", "/tok_any", &json!({})).1["suspense_account"]
+        .as_str()
+        .unwrap()
+        .parse::<AccountId>();
     close(&bank, suspense.unwrap().get());
     for _ in 0..10 {
-        assert_eq!(bank.call("POST", "/messages", &any("2", "capture", 30)).0, 503);
+        assert_eq!(
+            bank.send_request("POST", "/messages", &unrestricted_card_message("2", "capture", 30)).0,
+            503
+        );
     }
     let reopening = json!({"id": 51, "pending_id": 50, "flags": ["void_pending_transfer"]});
     execute(&bank, &json!({"op": "create_transfers", "events": [reopening]}));
     for (id, kind) in [("2", "capture"), ("2", "capture"), ("3", "final"), ("3", "final")] {
-        assert_eq!(bank.send(&any(id, kind, 30)), "accepted");
+        assert_eq!(bank.send(&unrestricted_card_message(id, kind, 30)), "accepted");
     }
-    assert_eq!(bank.balances(), [40, 0, 60, 0]);
-    assert_eq!(bank.call("GET", "/tok_any/transactions/T", &json!({})).1["captured"], "60.00");
+    assert_eq!(bank.balances_in_euros(), [40, 0, 60, 0]);
+    assert_eq!(bank.send_request("GET", "/tok_any/transactions/T", &json!({})).1["captured"], "60.00");
 }
 
 #[test]
 fn records_are_routed_to_the_cardholders_shard() {
     let bank = TestBank::with_balance(100);
-    bank.send(&any("1", "authorise", 80));
-    let (_, shown) = bank.call("GET", "/tok_any/transactions/T", &json!({}));
+    bank.send(&unrestricted_card_message("1", "authorise", 80));
+    let (_, shown) = bank.send_request("GET", "/tok_any/transactions/T", &json!({}));
     let mut log = RecordLog::new(shown["reference"].as_str().unwrap().parse().unwrap(), 1_001);
     let record = log.read(&*bank.ledger).unwrap()[0];
-    let purchase = Transfer { debit_account_id: AccountId::new(HOLDER), ..record };
+    let purchase = Transfer { debit_account_id: AccountId::new(CARDHOLDER_ACCOUNT), ..record };
     assert!(matches!(path(&purchase), Path::Within(_)));
     assert_eq!(path(&record), path(&purchase));
 }
@@ -151,14 +173,18 @@ fn card_numbers_are_rejected_and_never_repeated() {
         "0123456789abcdef0123456789abcdef_4111111111111111",
     ] {
         for body in [
-            with(any("1", "authorise", 1), "card", json!(number)),
-            with(any("1", "authorise", 1), "type", json!(number)),
+            with_field(unrestricted_card_message("1", "authorise", 1), "card", json!(number)),
+            with_field(unrestricted_card_message("1", "authorise", 1), "type", json!(number)),
         ] {
-            let (status, response) = bank.call("POST", "/messages", &body);
+            let (status, response) = bank.send_request("POST", "/messages", &body);
             assert_eq!(status, 422, "{number}");
             assert!(!response.to_string().contains(number), "{response}");
         }
-        assert_eq!(bank.call("POST", "", &json!({"card": number, "account": "1001"})).0, 422, "{number}");
+        assert_eq!(
+            bank.send_request("POST", "", &json!({"card": number, "account": "1001"})).0,
+            422,
+            "{number}"
+        );
     }
     for token in [
         "tok_8Zq1",
@@ -187,11 +213,14 @@ fn invalid_requests_change_nothing() {
         ("transaction", json!("a/b")),
     ];
     for (field, value) in amounts.into_iter().chain(others) {
-        let body = with(any("1", "present", 1), field, value);
-        assert_eq!(bank.call("POST", "/messages", &body).0, 422, "{body}");
+        let body = with_field(unrestricted_card_message("1", "present", 1), field, value);
+        assert_eq!(bank.send_request("POST", "/messages", &body).0, 422, "{body}");
     }
-    assert_eq!(bank.call("POST", "/messages", &message("tok_unknown", "T", "1", "present", 1)).0, 404);
-    assert_eq!(bank.call("GET", "/tok_any/transactions/T", &json!({})).0, 404);
+    assert_eq!(
+        bank.send_request("POST", "/messages", &sample_card_message("tok_unknown", "T", "1", "present", 1)).0,
+        404
+    );
+    assert_eq!(bank.send_request("GET", "/tok_any/transactions/T", &json!({})).0, 404);
     for (card, account, programme, status) in [
         ("tok_any", "1001", None, 200),
         ("tok_any", "1001", Some("meals"), 409),
@@ -200,10 +229,11 @@ fn invalid_requests_change_nothing() {
         ("tok_new", "77", None, 422),
     ] {
         assert_eq!(
-            bank.call("POST", "", &json!({"card": card, "account": account, "programme": programme})).0,
+            bank.send_request("POST", "", &json!({"card": card, "account": account, "programme": programme}))
+                .0,
             status
         );
     }
-    assert_eq!(bank.balances(), [100, 0, 0, 0]);
+    assert_eq!(bank.balances_in_euros(), [100, 0, 0, 0]);
     assert!(toml::from_str::<CardsConfig>("[[programmes.a]]\ncategories = [\"5814-5812\"]").is_err());
 }

@@ -1,7 +1,7 @@
 //! Card tokens. A token is an opaque string from the processor, and only its hash reaches the ledger.
 
 use super::api::ApiError;
-use crate::record_log::digest;
+use crate::record_log::hash_fields;
 
 /// The hash of a valid token.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,6 +50,6 @@ impl CardToken {
             return Err(ApiError::Invalid("card looks like a card number; send an opaque token".to_owned()));
         }
         check_identifier("card", text)?;
-        Ok(Self(digest(&[b"card", text.as_bytes()])))
+        Ok(Self(hash_fields(&[b"card", text.as_bytes()])))
     }
 }

@@ -36,8 +36,8 @@ impl Decline {
     ];
 
     /// Classifies the ledger's rejection of a reservation.
-    pub(super) fn of(status: Status) -> Self {
-        const LIMITS: [Status; 7] = [
+    pub(super) fn from_transfer_status(status: Status) -> Self {
+        const LIMIT_STATUSES: [Status; 7] = [
             Status::ExceedsPaymentMax,
             Status::ExceedsDayMax,
             Status::ExceedsTotalMax,
@@ -48,7 +48,7 @@ impl Decline {
         ];
         if matches!(status, Status::ExceedsCredits | Status::ExceedsHolds) {
             Self::InsufficientFunds
-        } else if LIMITS.contains(&status) {
+        } else if LIMIT_STATUSES.contains(&status) {
             Self::ExceedsLimit
         } else if status == Status::IdAlreadyFailed {
             Self::DoNotHonour
@@ -98,7 +98,7 @@ pub(super) struct CardTransaction {
 }
 
 impl CardTransaction {
-    pub(super) fn after(mut self, step: &CardStep) -> Self {
+    pub(super) fn after_step(mut self, step: &CardStep) -> Self {
         let CardMessage { kind, amount, category, is_final, .. } = step.message;
         if step.decline.is_some() {
             return self;
@@ -123,7 +123,7 @@ impl CardTransaction {
     }
 
     /// Returns the approved amount that can still be captured.
-    fn outstanding(&self) -> u128 {
+    fn capturable_amount(&self) -> u128 {
         if self.is_closed { 0 } else { self.approved.saturating_sub(self.reversed + self.captured) }
     }
 
@@ -138,10 +138,15 @@ impl CardTransaction {
 
     /// Returns the ways to execute a message, best first. Each is tried if the ledger rejects the one before. A request
     /// has one plan, and is declined if that is rejected.
-    pub(super) fn plans(&self, message: CardMessage, terms: CardTerms, is_blocked: bool) -> Vec<StepPlan> {
+    pub(super) fn candidate_plans(
+        &self,
+        message: CardMessage,
+        terms: CardTerms,
+        is_blocked: bool,
+    ) -> Vec<StepPlan> {
         let amount = message.amount;
         let unchanged = self.record_only(message, None);
-        let next = self.after(&unchanged.step);
+        let next = self.after_step(&unchanged.step);
         let plan = |reserved, posted, direct, suspense| StepPlan {
             step: CardStep { reserved, suspense, ..unchanged.step },
             posted,
@@ -162,12 +167,13 @@ impl CardTransaction {
                 ];
                 vec![match checks.into_iter().find(|(fails, _)| *fails) {
                     Some((_, decline)) => self.record_only(message, Some(decline)),
-                    None => plan(next.outstanding(), 0, 0, 0),
+                    None => plan(next.capturable_amount(), 0, 0, 0),
                 }]
             }
             CardMessageKind::Capture | CardMessageKind::Present => {
                 let posted = amount.min(self.reserved);
-                let (excess, remainder) = (amount - posted, next.outstanding().min(self.reserved - posted));
+                let (excess, remainder) =
+                    (amount - posted, next.capturable_amount().min(self.reserved - posted));
                 // A merchant must not bypass the card's rules by presenting without an approval.
                 let may_debit = self.approved > 0 || (terms.is_allowed && !is_blocked);
                 let preferred = (may_debit || excess == 0).then(|| plan(remainder, posted, excess, 0));
@@ -175,7 +181,7 @@ impl CardTransaction {
             }
             // If the ledger rejects a smaller reservation, the larger one stays until the transaction ends.
             CardMessageKind::Reverse | CardMessageKind::Expire => {
-                vec![plan(next.outstanding().min(self.reserved), 0, 0, 0), unchanged]
+                vec![plan(next.capturable_amount().min(self.reserved), 0, 0, 0), unchanged]
             }
             CardMessageKind::Refund => {
                 // The cardholder gets no refund of what they have not paid.

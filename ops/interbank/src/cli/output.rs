@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// Returns a value as text. Other banks write some of it, so control characters are not passed to the terminal.
-fn text(value: &Value) -> String {
+fn terminal_safe_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), |text| text.replace(char::is_control, " "))
 }
 
@@ -16,53 +16,56 @@ pub(super) fn exit_code(value: &Value) -> u8 {
     }
 }
 
-pub(super) fn format(value: &Value) -> String {
+pub(super) fn format_response(value: &Value) -> String {
     let mut lines = Vec::new();
     if let Some(payments) = value["payments"].as_array() {
         lines.extend(payments.iter().enumerate().map(|(index, payment)| match payment.get("error") {
-            Some(error) => format!("item {}: {}", index + 1, text(&error["message"])),
-            None => summary(payment),
+            Some(error) => format!("item {}: {}", index + 1, terminal_safe_text(&error["message"])),
+            None => format_payment_summary(payment),
         }));
         lines.extend(payments.is_empty().then(|| "No payments.".to_owned()));
     } else if let Some(history) = value["history"].as_array().filter(|_| value["phase"].is_string()) {
-        lines.push(summary(value));
+        lines.push(format_payment_summary(value));
         for key in
             ["order_id", "loan", "remittance", "reference", "original", "returned_by", "recall", "failure"]
         {
-            field(&mut lines, "  ", key, &value[key]);
+            append_field_lines(&mut lines, "  ", key, &value[key]);
         }
         for line in history {
             let evidence = [("message", &line["message"]), ("transfer", &line["transfer"])];
             let evidence = evidence
                 .iter()
                 .find(|(_, id)| id.is_string())
-                .map(|(kind, id)| format!("; {kind} {}", text(id)));
+                .map(|(kind, id)| format!("; {kind} {}", terminal_safe_text(id)));
             lines.push(format!(
                 "  {:<24}  {}{}",
-                text(&line["at"]),
-                text(&line["text"]),
+                terminal_safe_text(&line["at"]),
+                terminal_safe_text(&line["text"]),
                 evidence.unwrap_or_default()
             ));
         }
     } else {
         for (key, value) in value.as_object().into_iter().flatten() {
-            field(&mut lines, "", key, value);
+            append_field_lines(&mut lines, "", key, value);
         }
     }
     lines.join("\n") + "\n"
 }
 
-fn summary(payment: &Value) -> String {
-    let [id, kind, amount, currency, status] =
-        ["id", "kind", "amount", "currency", "status"].map(|key| text(&payment[key]).replace('_', " "));
-    let [from, to] = ["debtor", "creditor"].map(|role| text(&payment[role]["name"]));
+fn format_payment_summary(payment: &Value) -> String {
+    let [id, kind, amount, currency, status] = ["id", "kind", "amount", "currency", "status"]
+        .map(|key| terminal_safe_text(&payment[key]).replace('_', " "));
+    let [from, to] = ["debtor", "creditor"].map(|role| terminal_safe_text(&payment[role]["name"]));
     let age = payment["in_doubt_seconds"]
         .as_i64()
         .map(|seconds| format!(", sent {seconds} s ago"))
         .unwrap_or_default();
     let reason = payment.get("reason").filter(|reason| reason.is_object());
     let reason = reason.map(|reason| {
-        format!(" ({})", format!("{} {}", text(&reason["code"]), text(&reason["text"])).trim())
+        format!(
+            " ({})",
+            format!("{} {}", terminal_safe_text(&reason["code"]), terminal_safe_text(&reason["text"])).trim()
+        )
     });
     format!(
         "{id}  {kind}, {amount} {currency} from {from} to {to}: {status}{age}{}",
@@ -71,7 +74,7 @@ fn summary(payment: &Value) -> String {
 }
 
 /// Adds a field as `key: value`, with nested values indented below it.
-fn field(lines: &mut Vec<String>, indent: &str, key: &str, value: &Value) {
+fn append_field_lines(lines: &mut Vec<String>, indent: &str, key: &str, value: &Value) {
     let (key, deeper) = (key.replace('_', " "), format!("{indent}  "));
     match value {
         Value::Null => {}
@@ -79,17 +82,17 @@ fn field(lines: &mut Vec<String>, indent: &str, key: &str, value: &Value) {
         Value::Array(items) => {
             lines.push(format!("{indent}{key}:"));
             for (index, item) in items.iter().enumerate() {
-                field(lines, &deeper, &(index + 1).to_string(), item);
+                append_field_lines(lines, &deeper, &(index + 1).to_string(), item);
             }
         }
         Value::Object(fields) => {
             lines.push(format!("{indent}{key}:"));
             for (key, value) in fields {
-                field(lines, &deeper, key, value);
+                append_field_lines(lines, &deeper, key, value);
             }
         }
         Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-            lines.push(format!("{indent}{key}: {}", text(value)));
+            lines.push(format!("{indent}{key}: {}", terminal_safe_text(value)));
         }
     }
 }

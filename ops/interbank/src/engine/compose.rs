@@ -3,13 +3,13 @@
 use super::{PaymentEdit, PaymentEngine, StagedChanges};
 use crate::error::InterbankError;
 use crate::ids::fresh_message_id;
-use crate::iso::{self, Body, StatusCode, reason};
+use crate::iso::{self, IsoMessageBody, StatusCode, reason};
 use crate::ledger::PostingResult;
 use crate::machine::{PaymentEvent, PaymentPhase, PaymentPosting};
-use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp};
+use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp_from_ms};
 use uuid::Uuid;
 
-pub(super) const fn describe(posting: PaymentPosting) -> &'static str {
+pub(super) const fn posting_description(posting: PaymentPosting) -> &'static str {
     match posting {
         PaymentPosting::Reserve => "Reserve the amount",
         PaymentPosting::Post => "Post the reservation",
@@ -26,10 +26,10 @@ pub(super) const fn describe(posting: PaymentPosting) -> &'static str {
 
 /// Records the result of a posting.
 pub(super) fn note_posting(payment: &mut PaymentRecord, posting: PaymentPosting, result: PostingResult) {
-    let action = describe(posting);
+    let action = posting_description(posting);
     match result {
         (PaymentEvent::Refused, Some(reason)) => {
-            payment.note(format!("{action}: failed, {}", reason.text));
+            payment.add_history_line(format!("{action}: failed, {}", reason.text));
             payment.reason = Some(reason);
         }
         (event, _) => {
@@ -47,7 +47,7 @@ pub(super) fn note_posting(payment: &mut PaymentRecord, posting: PaymentPosting,
                 | PaymentEvent::Assign(_) => "done",
             };
             let transfer = Uuid::from_u128(payment.transfer_id(posting).get()).to_string();
-            payment.note(format!("{action}: {result}")).transfer = Some(transfer);
+            payment.add_history_line(format!("{action}: {result}")).transfer = Some(transfer);
             if matches!(posting, PaymentPosting::Collect(_) | PaymentPosting::Assign(_)) {
                 payment.reason = None;
             }
@@ -56,14 +56,22 @@ pub(super) fn note_posting(payment: &mut PaymentRecord, posting: PaymentPosting,
 }
 
 /// Builds a pacs.002 for one transaction. With a reason it is a rejection.
-pub(super) fn status(original: iso::Original, code: StatusCode, reason: Option<&str>) -> Body {
+pub(super) fn build_status_report(
+    original: iso::OriginalReference,
+    code: StatusCode,
+    reason: Option<&str>,
+) -> IsoMessageBody {
     let reason = reason.map(iso::Reason::new);
-    Body::Statuses(vec![iso::Status { original, code, reason, settlement_date: None }])
+    IsoMessageBody::Statuses(vec![iso::Status { original, code, reason, settlement_date: None }])
 }
 
 /// Builds the camt.029 that rejects a recall.
-pub(super) fn recall_rejection(recall_id: &str, original: iso::Original, code: &str) -> Body {
-    Body::Resolutions(vec![iso::Resolution {
+pub(super) fn recall_rejection(
+    recall_id: &str,
+    original: iso::OriginalReference,
+    code: &str,
+) -> IsoMessageBody {
+    IsoMessageBody::Resolutions(vec![iso::RecallResolution {
         id: fresh_message_id(),
         recall_id: Some(recall_id.to_owned()),
         original,
@@ -73,11 +81,11 @@ pub(super) fn recall_rejection(recall_id: &str, original: iso::Original, code: &
 }
 
 impl PaymentEngine {
-    fn party(&self, party: &PaymentParty) -> iso::Party {
+    fn to_iso_party(&self, party: &PaymentParty) -> iso::Party {
         iso::Party {
             name: Some(party.name.clone()),
             account: Some(iso::Account::parse(&party.account)),
-            agent: self.rules.profile.agent(&party.bank),
+            agent: self.rules.profile.agent_from_id(&party.bank),
             country: party.country.clone(),
             address: party.address.clone(),
         }
@@ -91,11 +99,11 @@ impl PaymentEngine {
             end_to_end_id: terms.end_to_end_id.clone(),
             transaction_id: references.transaction_id.clone(),
             uetr: references.uetr.clone(),
-            amount: payment.money(),
+            amount: payment.currency_amount(),
             settlement_date: payment.settlement_date(),
-            accepted: Some(timestamp(payment.sent_ms)),
-            debtor: self.party(&terms.debtor),
-            creditor: self.party(&terms.creditor),
+            accepted: Some(timestamp_from_ms(payment.sent_ms)),
+            debtor: self.to_iso_party(&terms.debtor),
+            creditor: self.to_iso_party(&terms.creditor),
             purpose: payment.loan.map(|_| "LOAN".to_owned()),
             remittance: terms.remittance.clone(),
             creditor_reference: terms.reference.clone(),
@@ -103,68 +111,73 @@ impl PaymentEngine {
     }
 
     /// Returns the references by which a later message names the payment.
-    pub(super) fn original(&self, payment: &PaymentRecord) -> iso::Original {
+    pub(super) fn original_reference(&self, payment: &PaymentRecord) -> iso::OriginalReference {
         let (profile, references) = (&self.rules.profile, &payment.references);
         let bank = &payment.terms.debtor.bank;
-        iso::Original {
+        iso::OriginalReference {
             message_id: references.message_id.clone(),
-            message_name: profile.message_name(payment.kind.message()).to_owned(),
+            message_name: profile.message_name(payment.kind.message_kind()).to_owned(),
             instruction_id: references.instruction_id.clone(),
             end_to_end_id: Some(payment.terms.end_to_end_id.clone()).filter(|id| !id.is_empty()),
             transaction_id: Some(references.transaction_id.clone()),
             uetr: references.uetr.clone(),
-            amount: Some(payment.money()),
+            amount: Some(payment.currency_amount()),
             settlement_date: payment.settlement_date(),
-            debtor_agent: if profile.is_agent(bank) { profile.agent(bank) } else { iso::Agent::Unknown },
+            debtor_agent: if profile.is_agent(bank) {
+                profile.agent_from_id(bank)
+            } else {
+                iso::Agent::Unknown
+            },
         }
     }
 
     /// Stages the pacs.008 or pacs.004 of an outgoing payment.
     pub(super) fn send_payment(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
-        let date = self.rules.profile.settlement_date(timestamp(payment.sent_ms));
+        let date = self.rules.profile.settlement_date(timestamp_from_ms(payment.sent_ms));
         payment.references.settlement_date = Some(date.to_string());
         let body = match payment.follow_up.original {
-            None => Body::Transfers(vec![self.credit_transfer(payment)]),
-            Some(original) => Body::Returns(vec![iso::Return {
+            None => IsoMessageBody::Transfers(vec![self.credit_transfer(payment)]),
+            Some(original) => IsoMessageBody::Returns(vec![iso::PaymentReturn {
                 id: payment.references.transaction_id.clone(),
-                original: self.original(&self.require(original)?),
-                amount: payment.money(),
+                original: self.original_reference(&self.require_payment(original)?),
+                amount: payment.currency_amount(),
                 settlement_date: Some(date),
                 reason: iso::Reason::new(payment.follow_up.return_reason.clone().unwrap_or_default()),
             }]),
         };
         let name = body.kind().name();
-        let hash = self.stage(&mut edit.staged, payment.references.message_id.clone(), body)?;
+        let hash =
+            self.stage_outgoing_message(&mut edit.staged, payment.references.message_id.clone(), body)?;
         payment.note_message(format!("Sent to the clearing house ({name})"), &hash);
         Ok(())
     }
 
     /// Stages a message that moves no money, and adds it to the history.
-    pub(super) fn send(&self, edit: &mut PaymentEdit<'_>, text: &str, body: Body) {
+    pub(super) fn send(&self, edit: &mut PaymentEdit<'_>, text: &str, body: IsoMessageBody) {
         let name = body.kind().name();
-        match self.stage(&mut edit.staged, fresh_message_id(), body) {
+        match self.stage_outgoing_message(&mut edit.staged, fresh_message_id(), body) {
             Ok(hash) => edit.payment.note_message(format!("{text} ({name})"), &hash),
             Err(error) => {
                 tracing::error!(payment = %edit.payment.id, %error, "cannot write a {name}");
-                edit.payment.note(format!("Cannot write a {name}: {error}"));
+                edit.payment.add_history_line(format!("Cannot write a {name}: {error}"));
             }
         }
     }
 
     /// Sends a message that belongs to no stored payment.
-    pub(super) async fn send_alone(&self, body: Body) -> Result<(), InterbankError> {
+    pub(super) async fn send_alone(&self, body: IsoMessageBody) -> Result<(), InterbankError> {
         let mut staged = StagedChanges::default();
-        if let Err(error) = self.stage(&mut staged, fresh_message_id(), body) {
+        if let Err(error) = self.stage_outgoing_message(&mut staged, fresh_message_id(), body) {
             tracing::error!(%error, "cannot write a response");
         }
         self.flush(staged).await
     }
 
     /// Stages this bank's answer to an incoming payment or return.
-    pub(super) fn answer(&self, edit: &mut PaymentEdit<'_>) {
+    pub(super) fn stage_status_response(&self, edit: &mut PaymentEdit<'_>) {
         let (payment, profile) = (&edit.payment, &self.rules.profile);
-        let original = self.original(payment);
+        let original = self.original_reference(payment);
         // A repeated request gets the first response, even if the clearing house has rejected the payment since.
         if payment.state.phase == PaymentPhase::Declined {
             let code =
@@ -172,22 +185,23 @@ impl PaymentEngine {
             self.send(
                 edit,
                 &format!("Rejected with {code}"),
-                status(original, StatusCode::Rejected, Some(&code)),
+                build_status_report(original, StatusCode::Rejected, Some(&code)),
             );
         } else {
             let without_posting = StatusCode::AcceptedWithoutPosting;
             let is_unposted = payment.kind == PaymentKind::Incoming
                 && payment.follow_up.awaits_screening
-                && profile.outcome(&without_posting) == crate::scheme::Outcome::Settled;
-            let code = if is_unposted { without_posting } else { profile.acceptance() };
-            self.send(edit, "Accepted", status(original, code, None));
+                && profile.settlement_outcome(&without_posting) == crate::scheme::Outcome::Settled;
+            let code = if is_unposted { without_posting } else { profile.acceptance_status() };
+            self.send(edit, "Accepted", build_status_report(original, code, None));
         }
     }
 
     pub(super) fn request_status(&self, edit: &mut PaymentEdit<'_>) {
         edit.payment.asked_ms = now_ms();
-        let request = iso::StatusRequest { id: fresh_message_id(), original: self.original(&edit.payment) };
-        self.send(edit, "Status requested", Body::StatusRequests(vec![request]));
+        let request =
+            iso::StatusRequest { id: fresh_message_id(), original: self.original_reference(&edit.payment) };
+        self.send(edit, "Status requested", IsoMessageBody::StatusRequests(vec![request]));
     }
 
     /// Stages the camt.056 of an outgoing payment's open recall.
@@ -195,7 +209,7 @@ impl PaymentEngine {
         edit.payment.asked_ms = now_ms();
         let Some(recall) = edit.payment.open_recall() else { return };
         let (id, reason) = (recall.id.clone(), iso::Reason::new(recall.reason.clone()));
-        let recall = iso::Recall { id, original: self.original(&edit.payment), reason };
-        self.send(edit, "Recall sent", Body::Recalls(vec![recall]));
+        let recall = iso::RecallRequest { id, original: self.original_reference(&edit.payment), reason };
+        self.send(edit, "Recall sent", IsoMessageBody::Recalls(vec![recall]));
     }
 }

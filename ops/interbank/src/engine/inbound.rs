@@ -3,13 +3,13 @@
 //! A message stays in the inbox until all its transactions are applied. Applying one twice changes nothing, so
 //! a failure or a restart simply processes the message again.
 
-use super::{EngineWork, PaymentEngine, compose, run_all};
+use super::{EngineWork, PaymentEngine, compose, run_concurrently};
 use crate::config::bank_key;
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
-use crate::iso::{self, Body, Kind, StatusCode, reason};
+use crate::iso::{self, IsoMessageBody, Kind, StatusCode, reason};
 use crate::machine::PaymentEvent;
-use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, now_ms, timestamp};
+use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, now_ms, timestamp_from_ms};
 use crate::scheme::Outcome;
 use crate::store::{PendingCommit, StoreTable, StoreWrite};
 use bytes::Bytes;
@@ -36,12 +36,12 @@ fn transaction_prefix(transaction_id: &str) -> Vec<u8> {
 
 /// Returns a payment's key in [`StoreTable::TransactionIds`].
 pub(super) fn transaction_key(payment: &PaymentRecord) -> Vec<u8> {
-    [&transaction_prefix(&payment.references.transaction_id)[..], &payment.id.bytes()].concat()
+    [&transaction_prefix(&payment.references.transaction_id)[..], &payment.id.to_bytes()].concat()
 }
 
 /// Returns the write that lets later messages find an incoming payment by its transaction id.
 pub(super) fn index_transaction(payment: &PaymentRecord) -> StoreWrite {
-    StoreTable::TransactionIds.put(&transaction_key(payment), Vec::new())
+    StoreTable::TransactionIds.put_write(&transaction_key(payment), Vec::new())
 }
 
 /// Returns a key that sorts the newest first.
@@ -53,11 +53,11 @@ impl PaymentEngine {
     /// Stores a message and starts to process it. The sender may forget it once the commit is durable.
     pub(crate) async fn receive(self: &Arc<Self>, bytes: Bytes) -> PendingCommit {
         let permit = self.message_permits.clone().acquire_owned().await.ok();
-        let hash = ids::hash(&bytes);
+        let hash = ids::sha256_hex(&bytes);
         // Commits are ordered, so whatever the processing stores or sends follows the message.
         let commit = self.store.commit(vec![
-            StoreTable::Messages.put(hash.as_bytes(), bytes.to_vec()),
-            StoreTable::Inbox.put(hash.as_bytes(), Vec::new()),
+            StoreTable::Messages.put_write(hash.as_bytes(), bytes.to_vec()),
+            StoreTable::Inbox.put_write(hash.as_bytes(), Vec::new()),
         ]);
         self.counters.received.fetch_add(1, Ordering::Relaxed);
         self.spawn_processing(hash, bytes, permit);
@@ -74,7 +74,7 @@ impl PaymentEngine {
         engine.counters.inbox.fetch_add(1, Ordering::Relaxed);
         tokio::spawn(async move {
             let mut delay = RETRY_DELAY_MIN;
-            while let Err(error) = engine.process(&hash, &bytes).await {
+            while let Err(error) = engine.process_inbound_message(&hash, &bytes).await {
                 // A message that waits for one shard must not keep others out.
                 if permit.take().is_some() {
                     tracing::warn!(hash, %error, "cannot process a message; retrying");
@@ -87,38 +87,51 @@ impl PaymentEngine {
         });
     }
 
-    pub(super) async fn process(&self, hash: &str, bytes: &[u8]) -> Result<(), InterbankError> {
+    pub(super) async fn process_inbound_message(
+        &self,
+        hash: &str,
+        bytes: &[u8],
+    ) -> Result<(), InterbankError> {
         let message = match self.rules.profile.read(bytes) {
             Ok(message) => message,
             Err(error) => return self.reject_unreadable(hash, &error).await,
         };
         let source = MessageSource { id: &message.id, hash, created_ms: message.created.as_millisecond() };
         let work: Vec<EngineWork<'_>> = match &message.body {
-            Body::Transfers(items) => items.iter().map(|item| self.on_transfer(source, item)).collect(),
-            Body::Statuses(items) => items.iter().map(|item| self.on_status(source, item)).collect(),
-            Body::Returns(items) => items.iter().map(|item| self.on_return(source, item)).collect(),
-            Body::StatusRequests(items) => {
+            IsoMessageBody::Transfers(items) => {
+                items.iter().map(|item| self.handle_incoming_transfer(source, item)).collect()
+            }
+            IsoMessageBody::Statuses(items) => {
+                items.iter().map(|item| self.handle_transaction_status(source, item)).collect()
+            }
+            IsoMessageBody::Returns(items) => items.iter().map(|item| self.on_return(source, item)).collect(),
+            IsoMessageBody::StatusRequests(items) => {
                 items.iter().map(|item| self.on_status_request(source, item)).collect()
             }
-            Body::Recalls(items) => items.iter().map(|item| self.on_recall(source, item)).collect(),
-            Body::Resolutions(items) => items.iter().map(|item| self.on_resolution(source, item)).collect(),
-            Body::Statements(items) => items.iter().map(|item| self.on_statement(source, item)).collect(),
-            Body::Notifications(items) => {
+            IsoMessageBody::Recalls(items) => items.iter().map(|item| self.on_recall(source, item)).collect(),
+            IsoMessageBody::Resolutions(items) => {
+                items.iter().map(|item| self.on_recall_resolution(source, item)).collect()
+            }
+            IsoMessageBody::Statements(items) => {
+                items.iter().map(|item| self.on_statement(source, item)).collect()
+            }
+            IsoMessageBody::Notifications(items) => {
                 items.iter().map(|item| self.on_notification(source, item)).collect()
             }
-            Body::Rejection(rejection) => {
+            IsoMessageBody::Rejection(rejection) => {
                 vec![self.on_message_rejected(source, &rejection.reference, Some(&rejection.reason))]
             }
         };
-        run_all(work).await.into_iter().collect()
+        run_concurrently(work).await.into_iter().collect()
     }
 
     /// Adds a message to the list of those that were rejected or matched nothing.
     pub(super) fn list_rejected(&self, hash: &str, code: &str, text: &str) {
         let now = now_ms();
-        let entry = json!({"at": timestamp(now).to_string(), "message": hash, "code": code, "text": text});
+        let entry =
+            json!({"at": timestamp_from_ms(now).to_string(), "message": hash, "code": code, "text": text});
         let write =
-            StoreTable::RejectedMessages.put(&newest_first(now, hash), entry.to_string().into_bytes());
+            StoreTable::RejectedMessages.put_write(&newest_first(now, hash), entry.to_string().into_bytes());
         self.store.commit(vec![write]);
         self.counters.rejected_messages.fetch_add(1, Ordering::Relaxed);
     }
@@ -126,34 +139,40 @@ impl PaymentEngine {
     async fn reject_unreadable(&self, hash: &str, error: &iso::ReadError) -> Result<(), InterbankError> {
         self.list_rejected(hash, error.code(), &error.to_string());
         // Two parties that reject each other's rejections would never stop.
-        if matches!(error.message_name.as_deref().and_then(Kind::of), Some(Kind::Status | Kind::Rejection)) {
+        if matches!(
+            error.message_name.as_deref().and_then(Kind::from_message_name),
+            Some(Kind::Status | Kind::Rejection)
+        ) {
             return Ok(());
         }
-        self.send_alone(self.rules.profile.reject(error, hash)).await
+        self.send_alone(self.rules.profile.build_rejection(error, hash)).await
     }
 
     /// Returns all payments with a transaction id. Different banks may use the same one.
     pub(super) fn with_transaction_id(&self, id: &str) -> Result<Vec<PaymentRecord>, InterbankError> {
         let own = PaymentId::parse(id).map(|id| self.load(id)).transpose()?.flatten();
         let mut found: Vec<_> = own.filter(|payment| payment.kind.is_outgoing()).into_iter().collect();
-        for key in self.store.keys(StoreTable::TransactionIds, &transaction_prefix(id), b"", usize::MAX)? {
-            found.extend(PaymentId::from_key(&key).map(|id| self.require(id)).transpose()?);
+        for key in
+            self.store.scan_keys(StoreTable::TransactionIds, &transaction_prefix(id), b"", usize::MAX)?
+        {
+            found.extend(PaymentId::from_key(&key).map(|id| self.require_payment(id)).transpose()?);
         }
         Ok(found)
     }
 
     /// Returns the payment of one of the kinds that a message refers to, unless that is ambiguous.
-    pub(super) fn find(
+    pub(super) fn find_referenced_payment(
         &self,
-        original: &iso::Original,
+        original: &iso::OriginalReference,
         kinds: &[PaymentKind],
     ) -> Result<Option<PaymentRecord>, InterbankError> {
         // Each message of this bank has one transaction, and the same id.
         let mut found =
             self.with_transaction_id(original.transaction_id.as_ref().unwrap_or(&original.message_id))?;
-        let (bank, message) = (bank_key(original.debtor_agent.id()), Kind::of(&original.message_name));
+        let (bank, message) =
+            (bank_key(original.debtor_agent.id()), Kind::from_message_name(&original.message_name));
         found.retain(|payment| {
-            let own_message = payment.kind.message();
+            let own_message = payment.kind.message_kind();
             kinds.contains(&payment.kind)
                 && (original.transaction_id.is_some() || payment.kind.is_outgoing())
                 && (message == Some(own_message) || !matches!(message, Some(Kind::Transfer | Kind::Return)))
@@ -167,23 +186,30 @@ impl PaymentEngine {
         Ok(found.pop().filter(|_| found.is_empty()))
     }
 
-    fn on_status<'a>(&'a self, source: MessageSource<'a>, status: &'a iso::Status) -> EngineWork<'a> {
+    fn handle_transaction_status<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        status: &'a iso::Status,
+    ) -> EngineWork<'a> {
         use PaymentKind::{Incoming, IncomingReturn, Outgoing, OutgoingReturn};
-        let (original, outcome) = (&status.original, self.rules.profile.outcome(&status.code));
+        let (original, outcome) = (&status.original, self.rules.profile.settlement_outcome(&status.code));
         let ids =
             [&original.transaction_id, &original.uetr, &original.end_to_end_id, &original.instruction_id];
-        let is_about_payment =
-            matches!(Kind::of(&original.message_name), None | Some(Kind::Transfer | Kind::Return));
+        let is_about_payment = matches!(
+            Kind::from_message_name(&original.message_name),
+            None | Some(Kind::Transfer | Kind::Return)
+        );
         if outcome == Outcome::Rejected && (ids.iter().all(|id| id.is_none()) || !is_about_payment) {
             return self.on_message_rejected(source, &original.message_id, status.reason.as_ref());
         }
         Box::pin(async move {
-            let Some(payment) = self.find(original, &[Outgoing, Incoming, OutgoingReturn, IncomingReturn])?
+            let Some(payment) = self
+                .find_referenced_payment(original, &[Outgoing, Incoming, OutgoingReturn, IncomingReturn])?
             else {
                 self.list_rejected(source.hash, "unknown_payment", "the status refers to no known payment");
                 return Ok(());
             };
-            if original.amount.as_ref().is_some_and(|amount| *amount != payment.money()) {
+            if original.amount.as_ref().is_some_and(|amount| *amount != payment.currency_amount()) {
                 self.list_rejected(
                     source.hash,
                     "amount_differs",
@@ -193,7 +219,8 @@ impl PaymentEngine {
             }
             let mut edit = self.open(payment.id).await?;
             let (payment, reason) = (&mut edit.payment, status.reason.as_ref().map(PaymentReason::from));
-            let is_duplicate = reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE);
+            let is_duplicate =
+                reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE_TRANSACTION);
             // The rejection of a second copy says nothing about the first.
             let is_about_copy = payment.follow_up.duplicates.contains(&original.message_id)
                 || (is_duplicate && payment.kind.is_outgoing());
@@ -216,7 +243,7 @@ impl PaymentEngine {
                 format!("The clearing house reports {}{code}: {meaning} (pacs.002)", status.code.as_str());
             payment.note_message(text, source.hash);
             if let Some(event) = event {
-                if self.conclude(&mut edit, event) {
+                if self.apply_clearing_result(&mut edit, event) {
                     edit.payment.reason =
                         reason.filter(|_| event == PaymentEvent::Rejected).or(edit.payment.reason);
                     let references = &mut edit.payment.references;
@@ -232,7 +259,11 @@ impl PaymentEngine {
     }
 
     /// Applies the clearing house's result, and returns whether it changed the state.
-    pub(super) fn conclude(&self, edit: &mut super::PaymentEdit<'_>, event: PaymentEvent) -> bool {
+    pub(super) fn apply_clearing_result(
+        &self,
+        edit: &mut super::PaymentEdit<'_>,
+        event: PaymentEvent,
+    ) -> bool {
         edit.payment.terms.currency == self.rules.profile.currency && self.apply(edit, event)
     }
 
@@ -268,20 +299,24 @@ impl PaymentEngine {
     ) -> EngineWork<'a> {
         Box::pin(async move {
             let original = &request.original;
-            let Some(payment) = self.find(original, &[PaymentKind::Incoming, PaymentKind::IncomingReturn])?
+            let Some(payment) = self
+                .find_referenced_payment(original, &[PaymentKind::Incoming, PaymentKind::IncomingReturn])?
             else {
                 self.list_rejected(
                     source.hash,
                     "unknown_payment",
                     "the status request refers to no known payment",
                 );
-                let body =
-                    compose::status(original.clone(), StatusCode::Rejected, Some(reason::NOT_RECEIVED));
+                let body = compose::build_status_report(
+                    original.clone(),
+                    StatusCode::Rejected,
+                    Some(reason::NOT_RECEIVED),
+                );
                 return self.send_alone(body).await;
             };
             let mut edit = self.open(payment.id).await?;
             edit.payment.note_message("The clearing house requests the status (pacs.028)", source.hash);
-            self.answer(&mut edit);
+            self.stage_status_response(&mut edit);
             self.commit(&mut edit).await
         })
     }

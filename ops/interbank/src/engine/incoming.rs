@@ -30,20 +30,20 @@ fn quoted_loan(terms: &PaymentTerms) -> Option<u128> {
 }
 
 impl PaymentEngine {
-    pub(super) fn on_transfer<'a>(
+    pub(super) fn handle_incoming_transfer<'a>(
         &'a self,
         source: MessageSource<'a>,
         transfer: &'a iso::Transfer,
     ) -> EngineWork<'a> {
         Box::pin(async move {
-            let mut payment = self.incoming(source, transfer);
-            let lock = self.lock(payment.id).await;
+            let mut payment = self.build_incoming_payment(source, transfer);
+            let lock = self.lock_payment(payment.id).await;
             if let Some(earlier) = self.load(payment.id)? {
-                let mut edit = lock.edit(earlier);
+                let mut edit = lock.into_edit(earlier);
                 self.run(&mut edit).await?;
                 if edit.payment.references.message_id == source.id && edit.payment.terms == payment.terms {
                     edit.payment.note_message("Received again (pacs.008)", source.hash);
-                    self.answer(&mut edit);
+                    self.stage_status_response(&mut edit);
                 } else {
                     let duplicates = &mut edit.payment.follow_up.duplicates;
                     if edit.payment.references.message_id != source.id && duplicates.len() < DUPLICATES_MAX {
@@ -55,23 +55,23 @@ impl PaymentEngine {
                         &format!("it repeats payment {}", payment.id),
                     );
                     edit.payment.note_message("Another message has the same transaction id", source.hash);
-                    let body = compose::status(
-                        self.original(&payment),
+                    let body = compose::build_status_report(
+                        self.original_reference(&payment),
                         StatusCode::Rejected,
-                        Some(reason::DUPLICATE),
+                        Some(reason::DUPLICATE_TRANSACTION),
                     );
                     self.send(&mut edit, "That message was rejected with AM05", body);
                 }
                 return self.commit(&mut edit).await;
             }
             let rejection = match self.check_incoming(transfer) {
-                Ok(()) => self.route(&mut payment).await?,
+                Ok(()) => self.choose_credit_target(&mut payment).await?,
                 Err(reason) => Some(reason),
             };
-            let mut edit = lock.edit(payment);
+            let mut edit = lock.into_edit(payment);
             edit.staged.writes.push(index_transaction(&edit.payment));
             if let Some(reason) = rejection {
-                edit.payment.note(format!("Not acceptable: {}", reason.text));
+                edit.payment.add_history_line(format!("Not acceptable: {}", reason.text));
                 edit.payment.reason = Some(reason);
                 self.apply(&mut edit, PaymentEvent::Refused);
             }
@@ -79,10 +79,10 @@ impl PaymentEngine {
         })
     }
 
-    fn incoming(&self, source: MessageSource<'_>, transfer: &iso::Transfer) -> PaymentRecord {
+    fn build_incoming_payment(&self, source: MessageSource<'_>, transfer: &iso::Transfer) -> PaymentRecord {
         let (clearing_house, bank) =
             (bank_key(&self.rules.clearing_house), bank_key(transfer.debtor.agent.id()));
-        let id = PaymentId::of_incoming(clearing_house, bank, &transfer.transaction_id);
+        let id = PaymentId::for_incoming_transfer(clearing_house, bank, &transfer.transaction_id);
         let terms = PaymentTerms {
             amount: transfer.amount.minor,
             currency: transfer.amount.currency.clone(),
@@ -92,7 +92,7 @@ impl PaymentEngine {
             remittance: transfer.remittance.clone(),
             reference: transfer.creditor_reference.clone(),
         };
-        let state = PaymentState::incoming(CreditTarget::Account, false);
+        let state = PaymentState::initial_incoming(CreditTarget::Account, false);
         let mut payment = PaymentRecord::new(id, PaymentKind::Incoming, state, terms);
         payment.references = MessageReferences {
             message_id: source.id.to_owned(),
@@ -107,7 +107,7 @@ impl PaymentEngine {
 
     fn check_incoming(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {
         let rules = &self.rules;
-        rules.profile.check(transfer).map_err(|reason| PaymentReason::from(&reason))?;
+        rules.profile.check_transfer(transfer).map_err(|reason| PaymentReason::from(&reason))?;
         if !rules.is_own_bank(transfer.creditor.agent.id()) || rules.is_own_bank(transfer.debtor.agent.id()) {
             return Err(PaymentReason::new(
                 reason::INCORRECT_BANK,
@@ -117,20 +117,26 @@ impl PaymentEngine {
         let age_ms = transfer.accepted.and_then(|at| u128::try_from(now_ms() - at.as_millisecond()).ok());
         if age_ms.zip(rules.profile.clock.answer_within()).is_some_and(|(age, limit)| age > limit.as_millis())
         {
-            return Err(PaymentReason::new(reason::TIMEOUT, "it arrived after the scheme's time limit"));
+            return Err(PaymentReason::new(
+                reason::CREDITOR_BANK_TIMEOUT,
+                "it arrived after the scheme's time limit",
+            ));
         }
         Ok(())
     }
 
     /// Chooses the account, the loan and the target of a payment, or returns the reason for rejecting it.
-    async fn route(&self, payment: &mut PaymentRecord) -> Result<Option<PaymentReason>, InterbankError> {
+    async fn choose_credit_target(
+        &self,
+        payment: &mut PaymentRecord,
+    ) -> Result<Option<PaymentReason>, InterbankError> {
         let suspense = self.rules.accounts.suspense;
-        let Some(mut account) = self.rules.account(&payment.terms.creditor.account) else {
+        let Some(mut account) = self.rules.resolve_account_number(&payment.terms.creditor.account) else {
             return Ok(Some(PaymentReason::new(reason::INCORRECT_ACCOUNT, "there is no such account")));
         };
         if let Some(loan) = quoted_loan(&payment.terms) {
             // A text must not divert a payment from one customer to another.
-            let facts = self.ledger.loan(loan).await?;
+            let facts = self.ledger.fetch_loan_facts(loan).await?;
             if let Some(facts) =
                 facts.filter(|facts| facts.is_repayable && [facts.account, suspense].contains(&account))
             {
@@ -139,7 +145,7 @@ impl PaymentEngine {
             }
         }
         payment.account = account.get();
-        let (verdict, reason) = self.screen(payment)?;
+        let (verdict, reason) = self.screen_parties(payment)?;
         // A scheme that screens only customers expects the payee to have the money at once.
         let may_hold =
             self.rules.profile.is_batch() || self.rules.profile.screening == scheme::Screening::Payments;
@@ -149,7 +155,7 @@ impl PaymentEngine {
         payment.follow_up.awaits_screening = verdict == PaymentEvent::Hold && account != suspense;
         let unmatched = || PaymentReason::new(reason::NOT_SPECIFIED, "it quotes no loan that can be repaid");
         if let Some(reason) = reason.or_else(|| (account == suspense).then(unmatched)) {
-            payment.note(format!("Goes to the suspense account: {}", reason.text));
+            payment.add_history_line(format!("Goes to the suspense account: {}", reason.text));
             (payment.state.target, payment.reason) = (CreditTarget::Suspense, Some(reason));
         }
         Ok(None)

@@ -24,7 +24,7 @@ pub(crate) struct OperationRequest {
 }
 
 impl OperationRequest {
-    fn reason<'a>(&'a self, default: Option<&'a str>) -> Result<&'a str, InterbankError> {
+    fn parse_reason_code<'a>(&'a self, default: Option<&'a str>) -> Result<&'a str, InterbankError> {
         let is_code = |code: &&str| {
             code.len() == 4 && code.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
         };
@@ -35,13 +35,13 @@ impl OperationRequest {
     }
 }
 
-fn ensure(condition: bool, conflict: &str) -> Result<(), InterbankError> {
+fn ensure_or_conflict(condition: bool, conflict: &str) -> Result<(), InterbankError> {
     if condition { Ok(()) } else { Err(InterbankError::Conflict(conflict.to_owned())) }
 }
 
 impl PaymentEngine {
     /// Performs the operation with the given name, and returns the payment afterwards.
-    pub(crate) fn operate<'a>(
+    pub(crate) fn perform_operation<'a>(
         &'a self,
         id: PaymentId,
         operation: &'a str,
@@ -55,31 +55,33 @@ impl PaymentEngine {
             let recall = payment.follow_up.recall.as_ref().filter(|_| payment.kind == PaymentKind::Incoming);
             let recall = recall.map(|recall| recall.status);
             match operation {
-                "return" => self.start_return(&mut edit, request.reason(Some("MS02"))?, user).await?,
-                "recall" => self.start_recall(&mut edit, request.reason(None)?, user)?,
+                "return" => {
+                    self.start_return(&mut edit, request.parse_reason_code(Some("MS02"))?, user).await?
+                }
+                "recall" => self.start_recall(&mut edit, request.parse_reason_code(None)?, user)?,
                 "accept-recall" => {
-                    ensure(
+                    ensure_or_conflict(
                         matches!(recall, Some(RecallStatus::Open | RecallStatus::Accepted)),
                         "there is no open recall",
                     )?;
                     self.start_return(&mut edit, reason::FOLLOWING_RECALL, user).await?;
                 }
                 "reject-recall" => {
-                    ensure(
+                    ensure_or_conflict(
                         matches!(recall, Some(RecallStatus::Open | RecallStatus::Rejected)),
                         "there is no open recall",
                     )?;
-                    ensure(payment.pending_return().is_none(), "a return is in progress")?;
-                    let code = request.reason(Some(reason::CUSTOMER_DECISION))?;
+                    ensure_or_conflict(payment.pending_return().is_none(), "a return is in progress")?;
+                    let code = request.parse_reason_code(Some(reason::CUSTOMER_DECISION))?;
                     if recall == Some(RecallStatus::Open) {
-                        edit.payment.note(format!("{user} rejects the recall"));
+                        edit.payment.add_history_line(format!("{user} rejects the recall"));
                         self.reject_recall(&mut edit, code);
                     }
                 }
-                "assign" => self.assign(&mut edit, request, user).await?,
-                "approve" => self.approve(&mut edit, user)?,
-                "cancel" => self.cancel(&mut edit, user)?,
-                "resolve" => self.resolve(&mut edit, request, user)?,
+                "assign" => self.assign_from_suspense(&mut edit, request, user).await?,
+                "approve" => self.approve_payment(&mut edit, user)?,
+                "cancel" => self.cancel_held_payment(&mut edit, user)?,
+                "resolve" => self.resolve_in_doubt_payment(&mut edit, request, user)?,
                 _ => return Err(InterbankError::NotFound(format!("there is no operation '{operation}'"))),
             }
             self.commit(&mut edit).await?;
@@ -87,35 +89,38 @@ impl PaymentEngine {
         })
     }
 
-    fn approve(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
+    fn approve_payment(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
         if payment.follow_up.approved_by.is_some() {
             return Ok(());
         }
-        ensure(payment.state.phase == PaymentPhase::Held, "the payment is not held")?;
+        ensure_or_conflict(payment.state.phase == PaymentPhase::Held, "the payment is not held")?;
         if payment.ordered_by.as_deref() == Some(user) {
             return Err(InterbankError::Forbidden("another user must approve this order".to_owned()));
         }
         payment.follow_up.approved_by = Some(user.to_owned());
-        payment.note(format!("Approved by {user}"));
+        payment.add_history_line(format!("Approved by {user}"));
         self.apply(edit, PaymentEvent::Retry);
         Ok(())
     }
 
-    fn cancel(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
+    fn cancel_held_payment(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
         if payment.state.phase != PaymentPhase::Rejected {
-            ensure(payment.state.phase == PaymentPhase::Held, "only a held payment can be cancelled")?;
+            ensure_or_conflict(
+                payment.state.phase == PaymentPhase::Held,
+                "only a held payment can be cancelled",
+            )?;
             payment.reason =
                 Some(PaymentReason::new(reason::CUSTOMER_DECISION, format!("cancelled by {user}")));
-            payment.note(format!("Cancelled by {user}"));
+            payment.add_history_line(format!("Cancelled by {user}"));
             self.apply(edit, PaymentEvent::Refused);
         }
         Ok(())
     }
 
     /// Ends doubt on the clearing house's word, given outside the scheme, once two users agree.
-    fn resolve(
+    fn resolve_in_doubt_payment(
         &self,
         edit: &mut PaymentEdit<'_>,
         request: &OperationRequest,
@@ -136,13 +141,13 @@ impl PaymentEngine {
         if is_known {
             return Ok(());
         }
-        ensure(payment.state.is_in_doubt(), "the payment is not in doubt")?;
+        ensure_or_conflict(payment.state.is_in_doubt(), "the payment is not in doubt")?;
         let proposal = payment.follow_up.proposal.take();
         if proposal.is_some_and(|proposal| proposal.is_settled == is_settled && proposal.by != user) {
-            payment.note(format!("{user} confirms the outcome '{outcome}': {}", evidence.trim()));
-            self.conclude(edit, event);
+            payment.add_history_line(format!("{user} confirms the outcome '{outcome}': {}", evidence.trim()));
+            self.apply_clearing_result(edit, event);
         } else {
-            payment.note(format!(
+            payment.add_history_line(format!(
                 "{user} proposes the outcome '{outcome}', for a second user to confirm: {}",
                 evidence.trim()
             ));
@@ -152,17 +157,17 @@ impl PaymentEngine {
     }
 
     /// Moves money from the suspense account to an account or a loan.
-    async fn assign(
+    async fn assign_from_suspense(
         &self,
         edit: &mut PaymentEdit<'_>,
         request: &OperationRequest,
         user: &str,
     ) -> Result<(), InterbankError> {
         let (account, loan) = match (&request.account, &request.loan) {
-            (Some(number), None) => (self.rules.account(&account_number(number)), None),
+            (Some(number), None) => (self.rules.resolve_account_number(&account_number(number)), None),
             (None, Some(loan)) => {
                 let loan = values::parse_id(loan).unwrap_or_default();
-                let facts = self.ledger.loan(loan).await?;
+                let facts = self.ledger.fetch_loan_facts(loan).await?;
                 (facts.map(|facts| facts.account), Some(loan))
             }
             _ => return Err(InterbankError::Invalid("give either an account or a loan".to_owned())),
@@ -176,20 +181,20 @@ impl PaymentEngine {
         {
             return Ok(());
         }
-        ensure(
+        ensure_or_conflict(
             payment.is_in_suspense() && payment.pending_return().is_none(),
             "the money is not in suspense",
         )?;
         (payment.account, payment.loan) = (account, loan);
-        if let (_, Some(reason)) = self.screen(payment)? {
+        if let (_, Some(reason)) = self.screen_parties(payment)? {
             return Err(InterbankError::Conflict(reason.text));
         }
         let target = loan.map_or_else(|| format!("account {account}"), |loan| format!("loan {loan}"));
-        payment.note(format!("Assigned to {target} by {user}"));
+        payment.add_history_line(format!("Assigned to {target} by {user}"));
         self.release_from_suspense(edit);
         self.commit(edit).await?;
         let problem = edit.payment.reason.as_ref().map_or("", |reason| &reason.text);
-        ensure(!edit.payment.is_in_suspense(), problem)
+        ensure_or_conflict(!edit.payment.is_in_suspense(), problem)
     }
 
     pub(super) fn release_from_suspense(&self, edit: &mut PaymentEdit<'_>) {

@@ -38,46 +38,57 @@ pub(super) fn account_number(text: &str) -> String {
 
 impl PaymentEngine {
     /// Accepts an order, or returns the payment that an earlier order with its id created.
-    pub(crate) fn order<'a>(&'a self, order: OrderRequest, user: &'a str) -> EngineWork<'a, PaymentRecord> {
+    pub(crate) fn submit_order<'a>(
+        &'a self,
+        order: OrderRequest,
+        user: &'a str,
+    ) -> EngineWork<'a, PaymentRecord> {
         Box::pin(async move {
             let payment = self.validate(order, user).await?;
-            let lock = self.lock(payment.id).await;
+            let lock = self.lock_payment(payment.id).await;
             if let Some(earlier) = self.load(payment.id)? {
                 let is_same = earlier.terms == payment.terms && earlier.loan == payment.loan;
                 let conflict = format!("the order id belongs to payment {}, which differs", earlier.id);
                 return if is_same { Ok(earlier) } else { Err(InterbankError::Conflict(conflict)) };
             }
-            let mut edit = lock.edit(payment);
-            self.admit(&mut edit).await?;
+            let mut edit = lock.into_edit(payment);
+            self.admit_within_position_limit(&mut edit).await?;
             self.save(&mut edit).await?;
             // The order is durable, so a timer completes it if the ledger is unavailable now.
-            if self.run(&mut edit).await.is_ok() { Ok(edit.payment) } else { self.require(edit.payment.id) }
+            if self.run(&mut edit).await.is_ok() {
+                Ok(edit.payment)
+            } else {
+                self.require_payment(edit.payment.id)
+            }
         })
     }
 
     /// Stores a payment file, unless another file has used its id.
     pub(crate) async fn register_file(&self, id: &str, content: &[u8]) -> Result<(), InterbankError> {
-        let (key, hash) = (format!("file {id}"), ids::hash(content));
-        let _lock = self.lock(PaymentId::of_order(&key)).await;
+        let (key, hash) = (format!("file {id}"), ids::sha256_hex(content));
+        let _lock = self.lock_payment(PaymentId::for_order(&key)).await;
         if self.store.get(StoreTable::Settings, key.as_bytes())?.is_some_and(|known| known != hash.as_bytes())
         {
             let conflict = "DU01: a file with this initiator and message id had different content";
             return Err(InterbankError::Conflict(conflict.to_owned()));
         }
-        let message = StoreTable::Messages.put(hash.as_bytes(), content.to_vec());
+        let message = StoreTable::Messages.put_write(hash.as_bytes(), content.to_vec());
         self.store
-            .commit(vec![message, StoreTable::Settings.put(key.as_bytes(), hash.into_bytes())])
-            .durable()
+            .commit(vec![message, StoreTable::Settings.put_write(key.as_bytes(), hash.into_bytes())])
+            .wait_until_durable()
             .await
     }
 
     /// Rejects a new outgoing payment that would exceed the position limit.
-    pub(super) async fn admit(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
+    pub(super) async fn admit_within_position_limit(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+    ) -> Result<(), InterbankError> {
         let Some(limit) = self.rules.position_limit else { return Ok(()) };
-        if !self.position.admit(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit).await? {
+        if !self.position.try_admit(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit).await? {
             let text = "the settlement position would exceed its limit";
             edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT, text));
-            edit.payment.note(format!("Rejected: {text}"));
+            edit.payment.add_history_line(format!("Rejected: {text}"));
             self.apply(edit, PaymentEvent::Refused);
         }
         Ok(())
@@ -89,8 +100,9 @@ impl PaymentEngine {
         for party in [&mut order.debtor, &mut order.creditor] {
             party.account = account_number(&party.account);
         }
-        let account =
-            rules.account(&order.debtor.account).filter(|account| *account != rules.accounts.suspense);
+        let account = rules
+            .resolve_account_number(&order.debtor.account)
+            .filter(|account| *account != rules.accounts.suspense);
         let account =
             account.ok_or_else(|| invalid("debtor.account", "not the number of a customer's account"))?;
         if !order.debtor.bank.is_empty() && !rules.is_own_bank(&order.debtor.bank) {
@@ -109,7 +121,7 @@ impl PaymentEngine {
             .map(|text| values::parse_id(text).ok_or_else(|| invalid("loan", "not an id")));
         let loan = loan.transpose()?;
         if let Some(loan) = loan {
-            let facts = self.ledger.loan(loan).await?.filter(|facts| facts.account == account);
+            let facts = self.ledger.fetch_loan_facts(loan).await?.filter(|facts| facts.account == account);
             let facts =
                 facts.ok_or_else(|| invalid("loan", "no such loan was disbursed to the debtor's account"))?;
             if *amount.get_or_insert(facts.drawn) > facts.drawn {
@@ -128,12 +140,13 @@ impl PaymentEngine {
             remittance: order.remittance,
             reference: order.reference,
         };
-        let id = PaymentId::of_order(&order_id);
-        let mut payment = PaymentRecord::new(id, PaymentKind::Outgoing, PaymentState::outgoing(), terms);
+        let id = PaymentId::for_order(&order_id);
+        let mut payment =
+            PaymentRecord::new(id, PaymentKind::Outgoing, PaymentState::initial_outgoing(), terms);
         (payment.account, payment.loan) = (account.get(), loan);
         (payment.order_id, payment.ordered_by) = (Some(order_id), Some(user.to_owned()));
-        payment.note(format!("Ordered by {user}"));
-        match rules.profile.check(&self.credit_transfer(&payment)) {
+        payment.add_history_line(format!("Ordered by {user}"));
+        match rules.profile.check_transfer(&self.credit_transfer(&payment)) {
             Ok(()) => Ok(payment),
             Err(reason) => Err(invalid(&reason.code, &reason.text.unwrap_or_default())),
         }

@@ -4,12 +4,12 @@
 //! directions: each entry must be a posted payment, and each posted payment must be an entry.
 
 use super::inbound::{MessageSource, newest_first};
-use super::{EngineWork, PaymentEngine, run_all};
+use super::{EngineWork, PaymentEngine, run_concurrently};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso;
 use crate::machine::PaymentEvent;
-use crate::payment::{PaymentKind, signed, timestamp};
+use crate::payment::{PaymentKind, timestamp_from_ms, to_signed_amount};
 use crate::store::StoreTable;
 use serde_json::{Value, json};
 use std::collections::HashSet;
@@ -37,9 +37,10 @@ impl PaymentEngine {
         notice: &'a iso::Statement,
     ) -> EngineWork<'a> {
         Box::pin(async move {
-            for result in
-                run_all(notice.entries.iter().map(|entry| self.check_entry(source, entry, None)).collect())
-                    .await
+            for result in run_concurrently(
+                notice.entries.iter().map(|entry| self.check_entry(source, entry, None)).collect(),
+            )
+            .await
             {
                 if let EntryMatch::Difference(kind, _) = result? {
                     self.list_rejected(source.hash, kind, "an entry of the notification matches no payment");
@@ -60,26 +61,26 @@ impl PaymentEngine {
             if !entry.is_booked || (entry.transaction_id.is_none() && entry.message_id.is_none()) {
                 return Ok(EntryMatch::Other);
             }
-            let original = iso::Original {
+            let original = iso::OriginalReference {
                 message_id: entry.message_id.clone().unwrap_or_default(),
                 message_name: entry.message_name.clone().unwrap_or_default(),
                 transaction_id: entry.transaction_id.clone(),
-                ..iso::Original::default()
+                ..iso::OriginalReference::default()
             };
             let kinds = if entry.is_credit {
                 [PaymentKind::Incoming, PaymentKind::IncomingReturn]
             } else {
                 [PaymentKind::Outgoing, PaymentKind::OutgoingReturn]
             };
-            let Some(payment) = self.find(&original, &kinds)? else {
+            let Some(payment) = self.find_referenced_payment(&original, &kinds)? else {
                 return Ok(EntryMatch::Difference("unknown_entry", None));
             };
             let difference = |kind| Ok(EntryMatch::Difference(kind, Some(payment.id)));
-            if payment.money() != entry.amount {
+            if payment.currency_amount() != entry.amount {
                 return difference("amount_differs");
             }
             let mut edit = self.open(payment.id).await?;
-            if self.conclude(&mut edit, PaymentEvent::Settled) {
+            if self.apply_clearing_result(&mut edit, PaymentEvent::Settled) {
                 let name = if statement.is_some() { "camt.053" } else { "camt.054" };
                 edit.payment
                     .note_message(format!("The clearing house has booked the payment ({name})"), source.hash);
@@ -98,7 +99,7 @@ impl PaymentEngine {
                         format!("Reconciled with statement {statement} (camt.053)"),
                         source.hash,
                     );
-                    edit.staged.writes.push(StoreTable::Unreconciled.delete(&payment.id.bytes()));
+                    edit.staged.writes.push(StoreTable::Unreconciled.delete(&payment.id.to_bytes()));
                     self.commit(&mut edit).await?;
                 }
                 (Some(_) | None, _) => {}
@@ -116,7 +117,7 @@ impl PaymentEngine {
             let (mut matched, mut other, mut differences) = (HashSet::new(), 0_u64, Vec::new());
             let work =
                 statement.entries.iter().map(|entry| self.check_entry(source, entry, Some(&statement.id)));
-            for (entry, result) in statement.entries.iter().zip(run_all(work.collect()).await) {
+            for (entry, result) in statement.entries.iter().zip(run_concurrently(work.collect()).await) {
                 let (kind, payment) = match result? {
                     EntryMatch::Payment(id) if matched.insert(id) => continue,
                     EntryMatch::Payment(id) => ("listed_twice", Some(id)),
@@ -126,34 +127,38 @@ impl PaymentEngine {
                         continue;
                     }
                 };
-                let (id, amount) = (&entry.transaction_id, entry.amount.decimal());
+                let (id, amount) = (&entry.transaction_id, entry.amount.to_decimal_string());
                 differences
                     .push(json!({"kind": kind, "payment": payment, "transaction_id": id, "amount": amount}));
             }
             let closing = statement.closing.as_ref().map(|balance| {
-                if balance.is_credit { signed(balance.amount.minor) } else { -signed(balance.amount.minor) }
+                if balance.is_credit {
+                    to_signed_amount(balance.amount.minor)
+                } else {
+                    -to_signed_amount(balance.amount.minor)
+                }
             });
-            let (mut position, mut missing) = self.position_at(source, statement).await?;
+            let (mut position, mut missing) = self.position_at_statement(source, statement).await?;
             for _ in 1..BALANCE_ATTEMPTS {
                 if closing.is_some_and(|closing| closing != position) {
                     tokio::time::sleep(BALANCE_DELAY).await;
-                    (position, missing) = self.position_at(source, statement).await?;
+                    (position, missing) = self.position_at_statement(source, statement).await?;
                 }
             }
             differences.append(&mut missing);
             if let Some(closing) = closing.filter(|closing| *closing != position) {
                 differences.insert(
                     0,
-                    json!({"kind": "balance_differs", "amount": self.rules.decimal(closing - position)}),
+                    json!({"kind": "balance_differs", "amount": self.rules.format_amount(closing - position)}),
                 );
             }
             let count = differences.len();
             differences.truncate(LISTED_DIFFERENCES_MAX);
             let report = json!({
-                "statement": statement.id, "created": timestamp(source.created_ms).to_string(), "message": source.hash,
+                "statement": statement.id, "created": timestamp_from_ms(source.created_ms).to_string(), "message": source.hash,
                 "balanced": count == 0, "matched": matched.len(), "other_entries": other,
-                "closing_balance": closing.map(|closing| self.rules.decimal(closing)),
-                "ledger_position": self.rules.decimal(position),
+                "closing_balance": closing.map(|closing| self.rules.format_amount(closing)),
+                "ledger_position": self.rules.format_amount(position),
                 "difference_count": count, "differences": differences,
             });
             if count > 0 {
@@ -165,32 +170,35 @@ impl PaymentEngine {
             }
             let key = newest_first(source.created_ms, &statement.id);
             self.store
-                .commit(vec![StoreTable::Reconciliations.put(&key, report.to_string().into_bytes())])
-                .durable()
+                .commit(vec![StoreTable::Reconciliations.put_write(&key, report.to_string().into_bytes())])
+                .wait_until_durable()
                 .await
         })
     }
 
     /// Returns the settlement account's balance without the payments that belong to later statements, and the
     /// payments that this statement should have listed.
-    async fn position_at(
+    async fn position_at_statement(
         &self,
         source: MessageSource<'_>,
         statement: &iso::Statement,
     ) -> Result<(i128, Vec<Value>), InterbankError> {
         let (mut position, unlisted) = {
             let _no_postings = self.postings.write().await;
-            (self.ledger.position().await?.posted, self.store.all_keys(StoreTable::Unreconciled)?)
+            (
+                self.ledger.fetch_settlement_position().await?.posted,
+                self.store.all_keys(StoreTable::Unreconciled)?,
+            )
         };
         let (last_day, mut missing) = (statement.closing.as_ref().map(|balance| balance.date), Vec::new());
         for id in unlisted.iter().filter_map(|key| PaymentId::from_key(key)) {
-            let payment = self.require(id)?;
+            let payment = self.require_payment(id)?;
             let is_later_day = payment.settlement_date().zip(last_day).is_some_and(|(day, last)| day > last);
             if is_later_day || payment.changed_ms >= source.created_ms {
                 position -= payment.position_change();
             } else {
                 let (transaction_id, amount) =
-                    (&payment.references.transaction_id, payment.money().decimal());
+                    (&payment.references.transaction_id, payment.currency_amount().to_decimal_string());
                 missing.push(json!({"kind": "not_listed", "payment": id, "transaction_id": transaction_id, "amount": amount}));
             }
         }

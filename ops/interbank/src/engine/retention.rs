@@ -21,7 +21,8 @@ impl PaymentEngine {
     pub(crate) async fn run_retention(self: Arc<Self>, days: u16) -> Infallible {
         loop {
             let engine = self.clone();
-            let result = tokio::task::spawn_blocking(move || engine.expire(days, now_ms())).await;
+            let result =
+                tokio::task::spawn_blocking(move || engine.delete_expired_records(days, now_ms())).await;
             if let Ok(Err(error)) = result {
                 tracing::warn!(%error, "cannot delete expired payments; retrying in an hour");
             }
@@ -30,7 +31,7 @@ impl PaymentEngine {
     }
 
     /// Deletes what has not changed for `days` and is no longer needed. It blocks.
-    pub(super) fn expire(&self, days: u16, now_ms: i64) -> Result<(), InterbankError> {
+    pub(super) fn delete_expired_records(&self, days: u16, now_ms: i64) -> Result<(), InterbankError> {
         let Some(end) = self.store.expired_end(now_ms - i64::from(days) * DAY_MS, now_ms)? else {
             return Ok(());
         };
@@ -42,7 +43,7 @@ impl PaymentEngine {
         }
         for key in self.store.all_keys(StoreTable::Watched)? {
             let Some(id) = PaymentId::from_key(&key) else { continue };
-            let payment = self.require(id)?;
+            let payment = self.require_payment(id)?;
             let hashes = payment.history.iter().filter_map(|line| line.message.clone());
             needed.extend(hashes.map(|hash| (StoreTable::Messages, hash.into_bytes())));
             needed.push((StoreTable::TransactionIds, transaction_key(&payment)));

@@ -12,16 +12,16 @@ use crate::iso::{self, reason};
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentState};
 use crate::payment::{
     MessageReferences, PaymentKind, PaymentReason, PaymentRecall, PaymentRecord, PaymentTerms, RecallStatus,
-    now_ms, timestamp,
+    now_ms, timestamp_from_ms,
 };
 use jiff::civil::Date;
 
-fn conflict(text: impl Into<String>) -> InterbankError {
+fn conflict_error(text: impl Into<String>) -> InterbankError {
     InterbankError::Conflict(text.into())
 }
 
 /// Returns the terms of a payment in the opposite direction.
-fn reversed(terms: &PaymentTerms) -> PaymentTerms {
+fn reversed_terms(terms: &PaymentTerms) -> PaymentTerms {
     PaymentTerms { debtor: terms.creditor.clone(), creditor: terms.debtor.clone(), ..terms.clone() }
 }
 
@@ -34,12 +34,12 @@ fn close_recall(payment: &mut PaymentRecord, status: RecallStatus, answer: Optio
 }
 
 impl PaymentEngine {
-    fn today(&self) -> Date {
-        self.rules.profile.calendar.date(timestamp(now_ms()))
+    fn current_scheme_date(&self) -> Date {
+        self.rules.profile.calendar.local_date(timestamp_from_ms(now_ms()))
     }
 
     fn new_recall(&self, id: String, code: &str) -> PaymentRecall {
-        let answer_by = self.rules.profile.recall_answer_deadline(self.today()).to_string();
+        let answer_by = self.rules.profile.recall_answer_deadline(self.current_scheme_date()).to_string();
         let (reason, status) = (code.to_owned(), RecallStatus::Open);
         PaymentRecall { id, reason, status, answer: None, answer_by, requested_ms: now_ms() }
     }
@@ -47,7 +47,7 @@ impl PaymentEngine {
     /// Returns the last day for a recall, if it has passed.
     fn missed_deadline(&self, payment: &PaymentRecord, code: &str) -> Option<Date> {
         let deadline = self.rules.profile.recall_deadline(payment.settlement_date()?, code)?;
-        Some(deadline).filter(|deadline| *deadline < self.today())
+        Some(deadline).filter(|deadline| *deadline < self.current_scheme_date())
     }
 
     /// Sends an incoming payment back, unless a return of it has been made or is in progress.
@@ -61,14 +61,14 @@ impl PaymentEngine {
             self.follow_return(edit)?;
             let original = &mut edit.payment;
             if original.kind != PaymentKind::Incoming || !original.state.has_moved() {
-                return Err(conflict("only an incoming payment that has settled can be returned"));
+                return Err(conflict_error("only an incoming payment that has settled can be returned"));
             }
             if original.follow_up.returned_by.is_some() {
                 return self.commit(edit).await;
             }
-            let id = original.id.of_return(original.follow_up.returns_rejected);
-            let (kind, state) = (PaymentKind::OutgoingReturn, PaymentState::outgoing());
-            let mut payment = PaymentRecord::new(id, kind, state, reversed(&original.terms));
+            let id = original.id.for_return_attempt(original.follow_up.returns_rejected);
+            let (kind, state) = (PaymentKind::OutgoingReturn, PaymentState::initial_outgoing());
+            let mut payment = PaymentRecord::new(id, kind, state, reversed_terms(&original.terms));
             let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
             payment.account =
                 if is_in_suspense { self.rules.accounts.suspense.get() } else { original.account };
@@ -76,12 +76,15 @@ impl PaymentEngine {
             (payment.follow_up.original, payment.follow_up.return_reason) =
                 (Some(original.id), Some(code.to_owned()));
             payment.ordered_by = Some(user.to_owned());
-            payment.note(format!("Ordered by {user} as the return of payment {} with {code}", original.id));
+            payment.add_history_line(format!(
+                "Ordered by {user} as the return of payment {} with {code}",
+                original.id
+            ));
             original.follow_up.returned_by = Some(id);
-            original.note(format!("Return {id} ordered by {user} with {code}"));
+            original.add_history_line(format!("Return {id} ordered by {user} with {code}"));
 
-            let mut sending = self.lock(id).await.edit(payment);
-            self.admit(&mut sending).await?;
+            let mut sending = self.lock_payment(id).await.into_edit(payment);
+            self.admit_within_position_limit(&mut sending).await?;
             self.save_both(edit, &mut sending).await?;
             // The return is durable, so a timer completes it if the ledger is unavailable now.
             let _retried = self.run(&mut sending).await;
@@ -95,28 +98,28 @@ impl PaymentEngine {
         original: &mut PaymentEdit<'_>,
         new: &mut PaymentEdit<'_>,
     ) -> Result<(), InterbankError> {
-        let watched = crate::store::StoreTable::Watched.put(&new.payment.id.bytes(), Vec::new());
+        let watched = crate::store::StoreTable::Watched.put_write(&new.payment.id.to_bytes(), Vec::new());
         original.staged.writes.append(&mut new.staged.writes);
         original.staged.writes.push(encode(&new.payment)?);
         original.staged.writes.extend((!new.payment.state.is_final()).then_some(watched));
         self.save(original).await?;
-        self.watch(&new.payment);
+        self.update_watchlist(&new.payment);
         Ok(())
     }
 
     /// Records the result of this bank's return in the returned payment, and returns whether there is one.
     pub(super) fn follow_return(&self, edit: &mut PaymentEdit<'_>) -> Result<bool, InterbankError> {
         let Some(id) = edit.payment.pending_return() else { return Ok(false) };
-        let (sent, payment) = (self.require(id)?, &mut edit.payment);
+        let (sent, payment) = (self.require_payment(id)?, &mut edit.payment);
         if sent.state.has_moved() {
             payment.follow_up.returned = sent.terms.amount;
-            payment.note(format!("Return {id} has settled"));
+            payment.add_history_line(format!("Return {id} has settled"));
             close_recall(payment, RecallStatus::Accepted, None);
         } else if sent.state.is_rejected() {
             let code = sent.reason.map(|reason| reason.code).unwrap_or_default();
             payment.follow_up.returned_by = None;
             payment.follow_up.returns_rejected = payment.follow_up.returns_rejected.saturating_add(1);
-            payment.note(format!("Return {id} was rejected with {code}"));
+            payment.add_history_line(format!("Return {id} was rejected with {code}"));
             if !sent.state.is_known && [reason::INSUFFICIENT_FUNDS, reason::CLOSED_ACCOUNT].contains(&&*code)
             {
                 self.reject_recall(edit, &code);
@@ -130,7 +133,7 @@ impl PaymentEngine {
     /// Rejects the other bank's open recall, if there is one.
     pub(super) fn reject_recall(&self, edit: &mut PaymentEdit<'_>, code: &str) {
         let Some(recall) = edit.payment.open_recall() else { return };
-        let body = compose::recall_rejection(&recall.id, self.original(&edit.payment), code);
+        let body = compose::recall_rejection(&recall.id, self.original_reference(&edit.payment), code);
         close_recall(&mut edit.payment, RecallStatus::Rejected, Some(code));
         self.send(edit, &format!("Recall rejected with {code}"), body);
     }
@@ -144,19 +147,19 @@ impl PaymentEngine {
     ) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
         if payment.kind != PaymentKind::Outgoing || !payment.state.has_moved() {
-            return Err(conflict("only an outgoing payment that has settled can be recalled"));
+            return Err(conflict_error("only an outgoing payment that has settled can be recalled"));
         }
         if payment.follow_up.recall.as_ref().is_some_and(|recall| recall.status != RecallStatus::Rejected) {
             return Ok(());
         }
         if payment.follow_up.returned >= payment.terms.amount {
-            return Err(conflict("the payment has been returned"));
+            return Err(conflict_error("the payment has been returned"));
         }
         if let Some(deadline) = self.missed_deadline(payment, code) {
-            return Err(conflict(format!("the last day for a recall with {code} was {deadline}")));
+            return Err(conflict_error(format!("the last day for a recall with {code} was {deadline}")));
         }
         payment.follow_up.recall = Some(self.new_recall(fresh_message_id(), code));
-        payment.note(format!("Recalled by {user} with {code}"));
+        payment.add_history_line(format!("Recalled by {user} with {code}"));
         self.send_recall(edit);
         Ok(())
     }
@@ -165,18 +168,18 @@ impl PaymentEngine {
     pub(super) fn on_return<'a>(
         &'a self,
         source: MessageSource<'a>,
-        item: &'a iso::Return,
+        item: &'a iso::PaymentReturn,
     ) -> EngineWork<'a> {
         Box::pin(async move {
-            let mut original = match self.find(&item.original, &[PaymentKind::Outgoing])? {
+            let mut original = match self.find_referenced_payment(&item.original, &[PaymentKind::Outgoing])? {
                 Some(payment) => Some(self.open(payment.id).await?),
                 None => None,
             };
             let payment = self.incoming_return(source, item);
-            let lock = self.lock(payment.id).await;
+            let lock = self.lock_payment(payment.id).await;
             let earlier = self.load(payment.id)?;
             let is_new = earlier.is_none();
-            let mut edit = lock.edit(earlier.unwrap_or(payment));
+            let mut edit = lock.into_edit(earlier.unwrap_or(payment));
             if is_new {
                 edit.staged.writes.push(index_transaction(&edit.payment));
                 let is_valid = item.amount.currency == self.rules.profile.currency && item.amount.minor > 0;
@@ -187,15 +190,15 @@ impl PaymentEngine {
                 if !is_valid {
                     let text = "the amount is zero or not in the scheme's currency";
                     edit.payment.reason = Some(PaymentReason::new(reason::CURRENCY_NOT_ALLOWED, text));
-                    edit.payment.state = edit.payment.state.at(PaymentPhase::Declined);
+                    edit.payment.state = edit.payment.state.with_phase(PaymentPhase::Declined);
                 } else if !is_linked {
                     let text = "it matches no payment that can still be returned";
                     edit.payment.reason = Some(PaymentReason::new(reason::NOT_RECEIVED, text));
-                    edit.payment.note(format!("Goes to the suspense account: {text}"));
+                    edit.payment.add_history_line(format!("Goes to the suspense account: {text}"));
                 }
             }
             self.commit(&mut edit).await?;
-            self.answer(&mut edit);
+            self.stage_status_response(&mut edit);
             self.commit(&mut edit).await?;
             // A payer who still owes the payment now has the money for it.
             match original.as_mut() {
@@ -208,7 +211,7 @@ impl PaymentEngine {
         })
     }
 
-    fn incoming_return(&self, source: MessageSource<'_>, item: &iso::Return) -> PaymentRecord {
+    fn incoming_return(&self, source: MessageSource<'_>, item: &iso::PaymentReturn) -> PaymentRecord {
         let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
         let id = PaymentId::of_incoming_return(bank_key(&self.rules.clearing_house), original, &item.id);
         let terms = PaymentTerms {
@@ -217,7 +220,7 @@ impl PaymentEngine {
             end_to_end_id: item.original.end_to_end_id.clone().unwrap_or_default(),
             ..PaymentTerms::default()
         };
-        let state = PaymentState::incoming(CreditTarget::Suspense, true);
+        let state = PaymentState::initial_incoming(CreditTarget::Suspense, true);
         let mut payment = PaymentRecord::new(id, PaymentKind::IncomingReturn, state, terms);
         payment.references = MessageReferences {
             message_id: source.id.to_owned(),
@@ -245,7 +248,7 @@ impl PaymentEngine {
             return Ok(false);
         }
         // A return can overtake the status of its payment, and proves that the payment settled.
-        if self.conclude(original, PaymentEvent::Settled) {
+        if self.apply_clearing_result(original, PaymentEvent::Settled) {
             original.payment.note_message("A return shows that the payment has settled", source.hash);
             self.commit(original).await?;
         }
@@ -253,12 +256,13 @@ impl PaymentEngine {
         if !payment.state.has_moved() {
             return Ok(false);
         }
-        new.terms = PaymentTerms { amount: new.terms.amount, ..reversed(&payment.terms) };
+        new.terms = PaymentTerms { amount: new.terms.amount, ..reversed_terms(&payment.terms) };
         (new.account, new.state.target) = (payment.account, CreditTarget::Account);
         new.follow_up.original = Some(payment.id);
         (payment.follow_up.returned, payment.follow_up.returned_by) = (total, Some(new.id));
         let code = new.follow_up.return_reason.as_deref().unwrap_or_default();
-        payment.note_message(format!("{} returned with {code} (pacs.004)", new.money()), source.hash);
+        payment
+            .note_message(format!("{} returned with {code} (pacs.004)", new.currency_amount()), source.hash);
         close_recall(payment, RecallStatus::Accepted, None);
         self.save_both(original, edit).await?;
         Ok(true)
@@ -267,10 +271,11 @@ impl PaymentEngine {
     pub(super) fn on_recall<'a>(
         &'a self,
         source: MessageSource<'a>,
-        recall: &'a iso::Recall,
+        recall: &'a iso::RecallRequest,
     ) -> EngineWork<'a> {
         Box::pin(async move {
-            let Some(payment) = self.find(&recall.original, &[PaymentKind::Incoming])? else {
+            let Some(payment) = self.find_referenced_payment(&recall.original, &[PaymentKind::Incoming])?
+            else {
                 self.list_rejected(source.hash, "unknown_payment", "the recall refers to no known payment");
                 let body =
                     compose::recall_rejection(&recall.id, recall.original.clone(), reason::NOT_RECEIVED);
@@ -285,7 +290,7 @@ impl PaymentEngine {
                 Some(_) => return self.commit(&mut edit).await,
                 None if payment.state.is_rejected() => Some(reason::NOT_RECEIVED.to_owned()),
                 None if payment.follow_up.returned > 0 => Some(reason::ALREADY_RETURNED.to_owned()),
-                None => self.missed_deadline(payment, code).map(|_| reason::LEGAL.to_owned()),
+                None => self.missed_deadline(payment, code).map(|_| reason::LEGAL_DECISION.to_owned()),
             };
             payment.follow_up.recall = Some(self.new_recall(recall.id.clone(), code));
             payment.note_message(
@@ -299,13 +304,14 @@ impl PaymentEngine {
         })
     }
 
-    pub(super) fn on_resolution<'a>(
+    pub(super) fn on_recall_resolution<'a>(
         &'a self,
         source: MessageSource<'a>,
-        item: &'a iso::Resolution,
+        item: &'a iso::RecallResolution,
     ) -> EngineWork<'a> {
         Box::pin(async move {
-            let Some(payment) = self.find(&item.original, &[PaymentKind::Outgoing])? else {
+            let Some(payment) = self.find_referenced_payment(&item.original, &[PaymentKind::Outgoing])?
+            else {
                 self.list_rejected(source.hash, "unknown_payment", "the response refers to no known payment");
                 return Ok(());
             };

@@ -3,16 +3,16 @@
 use super::PaymentEngine;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
-use crate::payment::{PaymentRecord, now_ms, signed};
-use crate::store::{StoreTable, locked};
+use crate::payment::{PaymentRecord, now_ms, to_signed_amount};
+use crate::store::{StoreTable, lock_ignoring_poison};
 use crate::watchlist::WorkList;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 impl PaymentEngine {
     /// Finds a payment by its id, its order's id or its transaction id.
-    pub(crate) fn lookup(&self, text: &str) -> Result<PaymentRecord, InterbankError> {
-        for id in PaymentId::parse(&text.replace('-', "")).into_iter().chain([PaymentId::of_order(text)]) {
+    pub(crate) fn lookup_payment(&self, text: &str) -> Result<PaymentRecord, InterbankError> {
+        for id in PaymentId::parse(&text.replace('-', "")).into_iter().chain([PaymentId::for_order(text)]) {
             if let Some(payment) = self.load(id)? {
                 return Ok(payment);
             }
@@ -29,67 +29,76 @@ impl PaymentEngine {
     }
 
     /// Returns the payments of a list, or of all if there is none, in the order of their ids.
-    pub(crate) fn list(
+    pub(crate) fn list_payments(
         &self,
         list: Option<WorkList>,
         after: Option<PaymentId>,
         limit: usize,
     ) -> Result<Vec<PaymentRecord>, InterbankError> {
         let ids: Vec<PaymentId> = if let Some(list) = list {
-            let watchlist = locked(&self.watchlist);
-            watchlist.list(list).map(|(id, _)| id).filter(|id| Some(*id) > after).take(limit).collect()
+            let watchlist = lock_ignoring_poison(&self.watchlist);
+            watchlist
+                .payments_on_list(list)
+                .map(|(id, _)| id)
+                .filter(|id| Some(*id) > after)
+                .take(limit)
+                .collect()
         } else {
-            let from = after.map(|id| [&id.bytes()[..], b"\0"].concat()).unwrap_or_default();
-            let keys = self.store.keys(StoreTable::Payments, b"", &from, limit)?;
+            let from = after.map(|id| [&id.to_bytes()[..], b"\0"].concat()).unwrap_or_default();
+            let keys = self.store.scan_keys(StoreTable::Payments, b"", &from, limit)?;
             keys.iter().filter_map(|key| PaymentId::from_key(key)).collect()
         };
-        ids.into_iter().map(|id| self.require(id)).collect()
+        ids.into_iter().map(|id| self.require_payment(id)).collect()
     }
 
     /// Returns the newest reconciliation reports or rejected messages.
-    pub(crate) fn newest(&self, table: StoreTable, limit: usize) -> Result<Vec<Value>, InterbankError> {
+    pub(crate) fn newest_records(
+        &self,
+        table: StoreTable,
+        limit: usize,
+    ) -> Result<Vec<Value>, InterbankError> {
         let read = |key: Vec<u8>| {
             let bytes = self.store.get(table, &key)?.unwrap_or_default();
             serde_json::from_slice(&bytes)
                 .map_err(|error| InterbankError::unavailable("state directory", error))
         };
-        self.store.keys(table, b"", b"", limit)?.into_iter().map(read).collect()
+        self.store.scan_keys(table, b"", b"", limit)?.into_iter().map(read).collect()
     }
 
     /// Returns why a payment's next step keeps failing.
-    pub(crate) fn problem(&self, id: PaymentId) -> Option<String> {
-        locked(&self.watchlist)
-            .problems()
+    pub(crate) fn step_failure_reason(&self, id: PaymentId) -> Option<String> {
+        lock_ignoring_poison(&self.watchlist)
+            .failing_payments()
             .find(|(other, _)| *other == id)
             .map(|(_, problem)| problem.to_owned())
     }
 
-    pub(crate) fn status(&self) -> Result<Value, InterbankError> {
-        let (rules, position, counters) = (&self.rules, self.position.position(), &self.counters);
+    pub(crate) fn status_json(&self) -> Result<Value, InterbankError> {
+        let (rules, position, counters) = (&self.rules, self.position.latest_position(), &self.counters);
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let available = |limit| (position.posted - position.reserved).saturating_add(signed(limit));
-        let last = self.newest(StoreTable::Reconciliations, 1)?.pop().unwrap_or_default();
+        let available = |limit| (position.posted - position.reserved).saturating_add(to_signed_amount(limit));
+        let last = self.newest_records(StoreTable::Reconciliations, 1)?.pop().unwrap_or_default();
         let mut status = json!({
             "active": true, "scheme": rules.profile.name, "currency": rules.profile.currency, "bank": rules.bank,
-            "position": rules.decimal(position.posted), "reserved": rules.decimal(position.reserved),
-            "available": rules.position_limit.map(|limit| rules.decimal(available(limit))),
+            "position": rules.format_amount(position.posted), "reserved": rules.format_amount(position.reserved),
+            "available": rules.position_limit.map(|limit| rules.format_amount(available(limit))),
             "inbox": count(&counters.inbox), "outbox": count(&counters.outbox),
             "messages_received": count(&counters.received), "messages_sent": count(&counters.sent),
             "messages_rejected": count(&counters.rejected_messages),
-            "transport_error": locked(&self.transport_error).clone(),
+            "transport_error": lock_ignoring_poison(&self.transport_error).clone(),
             "last_statement": last["statement"], "differences": last["difference_count"].as_u64().unwrap_or(0),
-            "screening": self.screening.as_ref().map(|screening| screening.status()),
+            "screening": self.screening.as_ref().map(|screening| screening.status_json()),
         });
-        let watchlist = locked(&self.watchlist);
+        let watchlist = lock_ignoring_poison(&self.watchlist);
         for (list, name, _) in WorkList::ALL {
-            status[name] = watchlist.list(list).count().into();
+            status[name] = watchlist.payments_on_list(list).count().into();
         }
-        let oldest_ms = watchlist.list(WorkList::InDoubt).map(|(_, sent_ms)| sent_ms).min();
+        let oldest_ms = watchlist.payments_on_list(WorkList::InDoubt).map(|(_, sent_ms)| sent_ms).min();
         status["oldest_in_doubt_seconds"] =
             oldest_ms.map_or(0, |sent_ms| (now_ms() - sent_ms) / 1_000).into();
-        status["failing"] = watchlist.problems().count().into();
+        status["failing"] = watchlist.failing_payments().count().into();
         status["failure"] =
-            watchlist.problems().next().map(|(id, problem)| format!("{id}: {problem}")).into();
+            watchlist.failing_payments().next().map(|(id, problem)| format!("{id}: {problem}")).into();
         Ok(status)
     }
 }

@@ -7,21 +7,21 @@ use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::reason;
 use crate::machine::{PaymentEvent, PaymentPhase};
-use crate::payment::{PaymentKind, PaymentRecord, now_ms, timestamp};
-use crate::store::locked;
+use crate::payment::{PaymentKind, PaymentRecord, now_ms, timestamp_from_ms};
+use crate::store::lock_ignoring_poison;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-const TICK: Duration = Duration::from_millis(20);
+const TICK_INTERVAL: Duration = Duration::from_millis(20);
 const POSITION_INTERVAL: Duration = Duration::from_millis(500);
 const SECOND_MS: i64 = 1_000;
 const HOUR_MS: i64 = 3_600_000;
 /// The number of rejected returns after which a clerk has to answer a recall.
 const AUTOMATIC_RETURNS_MAX: u32 = 8;
 
-fn ms(duration: Duration) -> i64 {
+fn duration_to_ms(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
@@ -35,15 +35,15 @@ impl PaymentEngine {
     pub(crate) async fn run_timers(self: Arc<Self>) -> Infallible {
         let permits = Arc::new(Semaphore::new(TASKS_MAX));
         loop {
-            let due = locked(&self.watchlist).pop_due(now_ms());
+            let due = lock_ignoring_poison(&self.watchlist).pop_due(now_ms());
             let Some(id) = due else {
-                tokio::time::sleep(TICK).await;
+                tokio::time::sleep(TICK_INTERVAL).await;
                 continue;
             };
             let (engine, permit) = (self.clone(), permits.clone().acquire_owned().await);
             tokio::spawn(async move {
                 if let Err(error) = engine.on_timer(id).await {
-                    locked(&engine.watchlist).fail(id, error.to_string(), now_ms());
+                    lock_ignoring_poison(&engine.watchlist).record_failure(id, error.to_string(), now_ms());
                 }
                 drop(permit);
             });
@@ -61,20 +61,22 @@ impl PaymentEngine {
 
     /// Returns the time from which the scheme's timeouts count.
     fn clock_start_ms(&self, payment: &PaymentRecord) -> i64 {
-        let cycle = self.rules.profile.next_cycle(timestamp(payment.sent_ms));
+        let cycle = self.rules.profile.next_cycle(timestamp_from_ms(payment.sent_ms));
         cycle.map_or(payment.sent_ms, |cycle| cycle.cut_off.as_millisecond())
     }
 
     fn doubt_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_waiting = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::Accepted);
-        is_waiting.then(|| self.clock_start_ms(payment) + ms(self.rules.profile.clock.status_request_after()))
+        is_waiting.then(|| {
+            self.clock_start_ms(payment) + duration_to_ms(self.rules.profile.clock.status_request_after())
+        })
     }
 
     fn restore_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_reserved = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::InDoubt);
         let after = self.rules.profile.clock.restore_payer_after();
         let after = after.filter(|_| is_reserved && payment.kind == PaymentKind::Outgoing)?;
-        Some(self.clock_start_ms(payment) + ms(after))
+        Some(self.clock_start_ms(payment) + duration_to_ms(after))
     }
 
     /// Returns when the status request or the recall is sent again.
@@ -85,7 +87,7 @@ impl PaymentEngine {
             let recall = payment.open_recall().filter(|_| payment.kind.is_outgoing())?;
             ((payment.asked_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
         };
-        Some(payment.asked_ms + grown_ms.max(ms(self.rules.profile.clock.status_request_every())))
+        Some(payment.asked_ms + grown_ms.max(duration_to_ms(self.rules.profile.clock.status_request_every())))
     }
 
     fn collection_ms(payment: &PaymentRecord) -> Option<i64> {
@@ -107,7 +109,7 @@ impl PaymentEngine {
     /// Returns when the payment must be looked at again.
     pub(super) fn next_timer(&self, payment: &PaymentRecord) -> Option<i64> {
         let now = now_ms();
-        if payment.state.action().is_some() {
+        if payment.state.pending_action().is_some() {
             // The task that holds the lock is about to perform it.
             return Some(now + 5 * SECOND_MS);
         }
@@ -128,7 +130,7 @@ impl PaymentEngine {
 
     pub(super) async fn on_timer(&self, id: PaymentId) -> Result<(), InterbankError> {
         let mut edit = self.open(id).await?;
-        if self.follow_return(&mut edit)? || self.advance(&mut edit, now_ms())? {
+        if self.follow_return(&mut edit)? || self.apply_first_due_deadline(&mut edit, now_ms())? {
             return self.commit(&mut edit).await;
         }
         if self.answers_recall(&edit.payment) {
@@ -138,23 +140,27 @@ impl PaymentEngine {
             self.reject_recall(&mut edit, reason::NOT_RECEIVED);
             return self.commit(&mut edit).await;
         }
-        self.watch(&edit.payment);
+        self.update_watchlist(&edit.payment);
         Ok(())
     }
 
     /// Applies the first thing that is due, and returns whether there was one.
-    pub(super) fn advance(&self, edit: &mut PaymentEdit<'_>, now: i64) -> Result<bool, InterbankError> {
+    pub(super) fn apply_first_due_deadline(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        now: i64,
+    ) -> Result<bool, InterbankError> {
         let (payment, is_due) = (&edit.payment, |deadline: Option<i64>| deadline.is_some_and(|ms| ms <= now));
         let must_restore = is_due(self.restore_ms(payment));
         if is_due(self.doubt_ms(payment)) || (must_restore && payment.state.phase == PaymentPhase::Sent) {
-            edit.payment.note("In doubt: the clearing house has not reported the result in time");
+            edit.payment.add_history_line("In doubt: the clearing house has not reported the result in time");
             self.apply(edit, PaymentEvent::Timeout);
             self.request_status(edit);
         } else if must_restore {
-            edit.payment.note("The scheme's time is up: the bank takes over the reservation");
+            edit.payment.add_history_line("The scheme's time is up: the bank takes over the reservation");
             self.apply(edit, PaymentEvent::RestoreDue);
         } else if is_due(self.repeat_ms(payment)) {
-            if locked(&self.transport_error).is_some() {
+            if lock_ignoring_poison(&self.transport_error).is_some() {
                 // The previous request is probably still in the outbox.
                 edit.payment.asked_ms = now;
             } else if payment.state.is_in_doubt() {
@@ -163,18 +169,19 @@ impl PaymentEngine {
                 self.send_recall(edit);
             }
         } else if is_due(Self::collection_ms(payment))
-            || (payment.state.phase == PaymentPhase::Held && self.clearance(payment)?.0 != PaymentEvent::Hold)
+            || (payment.state.phase == PaymentPhase::Held
+                && self.check_outgoing_clearance(payment)?.0 != PaymentEvent::Hold)
         {
             self.apply(edit, PaymentEvent::Retry);
         } else if awaits_screening(payment) {
-            match self.screen(payment)? {
+            match self.screen_parties(payment)? {
                 (PaymentEvent::Hold, _) => return Ok(false),
                 (_, None) => {
-                    edit.payment.note("Screening is clear");
+                    edit.payment.add_history_line("Screening is clear");
                     self.release_from_suspense(edit);
                 }
                 (_, Some(reason)) => {
-                    edit.payment.note(format!("Stays in suspense: {}", reason.text));
+                    edit.payment.add_history_line(format!("Stays in suspense: {}", reason.text));
                     (edit.payment.follow_up.awaits_screening, edit.payment.reason) = (false, Some(reason));
                 }
             }

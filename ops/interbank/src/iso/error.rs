@@ -53,7 +53,7 @@ impl ReadError {
     }
 
     /// Returns the reason to send to the clearing house. The schemes have one code for all format errors.
-    pub fn reason(&self) -> Reason {
+    pub fn rejection_reason(&self) -> Reason {
         Reason::new(reason::INVALID_FORMAT).with_text(self.kind.to_string())
     }
 }

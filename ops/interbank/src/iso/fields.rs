@@ -1,7 +1,7 @@
 //! Reads and validates the values that several message types share.
 
 use super::error::ReadErrorKind;
-use super::message::Original;
+use super::message::OriginalReference;
 use super::reason::Reason;
 use super::tree::ElementRef;
 use super::values::{self, AccountNumber, Agent, CurrencyAmount, Party};
@@ -12,83 +12,87 @@ use jiff::tz::Offset;
 pub(super) type ReadResult<T> = Result<T, ReadErrorKind>;
 
 /// The maximum length of an identifier.
-pub(super) const ID: usize = 35;
+pub(super) const ID_LENGTH_MAX: usize = 35;
 
 /// The parts of a structured address that identify a place, in the order of an address label.
 const ADDRESS_PARTS: [&str; 6] = ["StrtNm", "BldgNb", "PstCd", "TwnNm", "CtrySubDvsn", "AdrLine"];
 
 impl<'a> ElementRef<'a> {
-    pub(super) fn invalid(self, path: &str, problem: &'static str) -> ReadErrorKind {
+    pub(super) fn invalid_element_error(self, path: &str, problem: &'static str) -> ReadErrorKind {
         ReadErrorKind::Invalid { element: format!("{}/{path}", self.name()), problem }
     }
 
     /// Follows a path on which no element may be repeated, because the value would be ambiguous.
-    pub(super) fn optional(self, path: &'a str) -> ReadResult<Option<ElementRef<'a>>> {
+    pub(super) fn optional_element(self, path: &'a str) -> ReadResult<Option<ElementRef<'a>>> {
         let mut node = self;
         for name in path.split('/') {
-            let mut matches = node.all(name);
+            let mut matches = node.children_named(name);
             let Some(child) = matches.next() else { return Ok(None) };
             if matches.next().is_some() {
-                return Err(self.invalid(path, "is repeated"));
+                return Err(self.invalid_element_error(path, "is repeated"));
             }
             node = child;
         }
         Ok(Some(node))
     }
 
-    pub(super) fn required(self, path: &'a str) -> ReadResult<ElementRef<'a>> {
-        self.need(path, self.optional(path)?)
+    pub(super) fn required_element(self, path: &'a str) -> ReadResult<ElementRef<'a>> {
+        self.require_present(path, self.optional_element(path)?)
     }
 
-    pub(super) fn need<T>(self, path: &str, value: Option<T>) -> ReadResult<T> {
-        value.ok_or_else(|| self.invalid(path, "is missing"))
+    pub(super) fn require_present<T>(self, path: &str, value: Option<T>) -> ReadResult<T> {
+        value.ok_or_else(|| self.invalid_element_error(path, "is missing"))
     }
 
-    fn value<T>(
+    fn parse_element<T>(
         self,
         path: &'a str,
         problem: &'static str,
         parse: &dyn Fn(ElementRef<'a>) -> Option<T>,
     ) -> ReadResult<Option<T>> {
-        self.optional(path)?.map(|node| parse(node).ok_or_else(|| self.invalid(path, problem))).transpose()
+        self.optional_element(path)?
+            .map(|node| parse(node).ok_or_else(|| self.invalid_element_error(path, problem)))
+            .transpose()
     }
 
-    fn matching(
+    fn read_validated_text(
         self,
         path: &'a str,
         problem: &'static str,
         is_valid: &dyn Fn(&str) -> bool,
     ) -> ReadResult<Option<String>> {
-        self.value(path, problem, &|node| is_valid(node.content()).then(|| node.content().to_owned()))
+        self.parse_element(path, problem, &|node| {
+            is_valid(node.text_content()).then(|| node.text_content().to_owned())
+        })
     }
 
-    pub(super) fn text(self, path: &'a str, length_max: usize) -> ReadResult<Option<String>> {
-        self.matching(path, "is empty or too long", &|text| values::is_text(text, length_max))
+    pub(super) fn read_text(self, path: &'a str, length_max: usize) -> ReadResult<Option<String>> {
+        self.read_validated_text(path, "is empty or too long", &|text| values::is_text(text, length_max))
     }
 
     pub(super) fn id(self, path: &'a str) -> ReadResult<String> {
-        self.need(path, self.text(path, ID)?)
+        self.require_present(path, self.read_text(path, ID_LENGTH_MAX)?)
     }
 
     /// Returns the identifier at the first of the paths that exists.
     pub(super) fn any_id(self, paths: &[&'a str]) -> ReadResult<Option<String>> {
-        paths.iter().find_map(|path| self.text(path, ID).transpose()).transpose()
+        paths.iter().find_map(|path| self.read_text(path, ID_LENGTH_MAX).transpose()).transpose()
     }
 
-    pub(super) fn uetr(self, path: &'a str) -> ReadResult<Option<String>> {
-        self.matching(path, "is not a version 4 UUID", &values::is_uetr)
+    pub(super) fn read_uetr(self, path: &'a str) -> ReadResult<Option<String>> {
+        self.read_validated_text(path, "is not a version 4 UUID", &values::is_uetr)
     }
 
-    pub(super) fn money(self, path: &'a str) -> ReadResult<Option<CurrencyAmount>> {
-        self.value(path, "is not a valid amount in its currency", &|node| {
-            CurrencyAmount::parse(node.content().trim(), node.currency())
+    pub(super) fn read_amount(self, path: &'a str) -> ReadResult<Option<CurrencyAmount>> {
+        self.parse_element(path, "is not a valid amount in its currency", &|node| {
+            CurrencyAmount::parse(node.text_content().trim(), node.currency_attribute())
         })
     }
 
     /// Reads a date, ignoring the time or offset that may follow it.
-    pub(super) fn date(self, path: &'a str) -> ReadResult<Option<Date>> {
-        self.value(path, "is not a date", &|node| {
-            let (date, rest) = node.content().trim().split_at_checked("2026-01-01".len())?;
+    pub(super) fn read_date(self, path: &'a str) -> ReadResult<Option<Date>> {
+        self.parse_element(path, "is not a date", &|node| {
+            let (date, rest) = node.text_content().trim().split_at_checked("2026-01-01".len())?;
             let date: Date = date.parse().ok()?;
             (date.year() > 0 && (rest.is_empty() || rest.starts_with(['T', 'Z', '+', '-']))).then_some(date)
         })
@@ -96,100 +100,113 @@ impl<'a> ElementRef<'a> {
 
     /// Reads a choice between a date and a timestamp.
     pub(super) fn date_choice(self, path: &'a str) -> ReadResult<Option<Date>> {
-        let Some(choice) = self.optional(path)? else { return Ok(None) };
-        Ok(choice.date("Dt")?.or(choice.date("DtTm")?))
+        let Some(choice) = self.optional_element(path)? else { return Ok(None) };
+        Ok(choice.read_date("Dt")?.or(choice.read_date("DtTm")?))
     }
 
-    pub(super) fn timestamp(self, path: &'a str) -> ReadResult<Option<Timestamp>> {
-        self.value(path, "is not a timestamp", &|node| {
-            let text = node.content().trim();
+    pub(super) fn read_timestamp(self, path: &'a str) -> ReadResult<Option<Timestamp>> {
+        self.parse_element(path, "is not a timestamp", &|node| {
+            let text = node.text_content().trim();
             text.parse().ok().or_else(|| Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok())
         })
     }
 
     pub(super) fn is_credit(self) -> ReadResult<Option<bool>> {
-        self.value("CdtDbtInd", "is neither CRDT nor DBIT", &|node| match node.content() {
+        self.parse_element("CdtDbtInd", "is neither CRDT nor DBIT", &|node| match node.text_content() {
             "CRDT" => Some(true),
             "DBIT" => Some(false),
             _ => None,
         })
     }
 
-    pub(super) fn agent(self, path: &'a str) -> ReadResult<Agent> {
-        let Some(agent) = self.optional(path)? else { return Ok(Agent::Unknown) };
-        if let Some(bic) = agent.matching("FinInstnId/BICFI", "is not a BIC", &values::is_bic)? {
+    pub(super) fn read_agent(self, path: &'a str) -> ReadResult<Agent> {
+        let Some(agent) = self.optional_element(path)? else { return Ok(Agent::Unknown) };
+        if let Some(bic) = agent.read_validated_text("FinInstnId/BICFI", "is not a BIC", &values::is_bic)? {
             return Ok(Agent::Bic(bic));
         }
-        let system = agent.text("FinInstnId/ClrSysMmbId/ClrSysId/Cd", 5)?;
+        let system = agent.read_text("FinInstnId/ClrSysMmbId/ClrSysId/Cd", 5)?;
         Ok(agent
-            .text("FinInstnId/ClrSysMmbId/MmbId", ID)?
+            .read_text("FinInstnId/ClrSysMmbId/MmbId", ID_LENGTH_MAX)?
             .map_or(Agent::Unknown, |id| Agent::Member { system, id }))
     }
 
-    pub(super) fn account(self, path: &'a str) -> ReadResult<Option<AccountNumber>> {
-        let Some(account) = self.optional(path)? else { return Ok(None) };
-        let iban = account.matching("Id/IBAN", "is not an IBAN", &values::has_iban_form)?;
-        Ok(iban.map(AccountNumber::Iban).or(account.text("Id/Othr/Id", 34)?.map(AccountNumber::Other)))
+    pub(super) fn read_account(self, path: &'a str) -> ReadResult<Option<AccountNumber>> {
+        let Some(account) = self.optional_element(path)? else { return Ok(None) };
+        let iban = account.read_validated_text("Id/IBAN", "is not an IBAN", &values::has_iban_form)?;
+        Ok(iban.map(AccountNumber::Iban).or(account.read_text("Id/Othr/Id", 34)?.map(AccountNumber::Other)))
     }
 
     /// Reads a party from the three elements that describe it.
-    pub(super) fn party(self, [party, account, agent]: [&'a str; 3]) -> ReadResult<Party> {
-        let party = self.required(party)?;
-        self.required(agent)?;
-        let address = party.find("PstlAdr");
-        let lines =
-            ADDRESS_PARTS.into_iter().flat_map(|part| address.into_iter().flat_map(move |at| at.all(part)));
+    pub(super) fn read_party(self, [party, account, agent]: [&'a str; 3]) -> ReadResult<Party> {
+        let party = self.required_element(party)?;
+        self.required_element(agent)?;
+        let address = party.find_by_path("PstlAdr");
+        let lines = ADDRESS_PARTS
+            .into_iter()
+            .flat_map(|part| address.into_iter().flat_map(move |at| at.children_named(part)));
         Ok(Party {
-            name: party.text("Nm", 140)?,
-            account: self.account(account)?,
-            agent: self.agent(agent)?,
-            country: party.matching("PstlAdr/Ctry", "is not a country code", &values::is_country)?,
-            address: lines.map(|line| line.content().to_owned()).collect(),
+            name: party.read_text("Nm", 140)?,
+            account: self.read_account(account)?,
+            agent: self.read_agent(agent)?,
+            country: party.read_validated_text(
+                "PstlAdr/Ctry",
+                "is not a country code",
+                &values::is_country,
+            )?,
+            address: lines.map(|line| line.text_content().to_owned()).collect(),
         })
     }
 
     /// Joins the text of the children with the given name.
-    pub(super) fn lines(self, name: &'a str) -> Option<String> {
+    pub(super) fn join_child_texts(self, name: &'a str) -> Option<String> {
         let lines: Vec<&str> =
-            self.all(name).map(ElementRef::content).filter(|line| !line.is_empty()).collect();
+            self.children_named(name).map(ElementRef::text_content).filter(|line| !line.is_empty()).collect();
         (!lines.is_empty()).then(|| lines.join(" "))
     }
 
     /// Reads the first reason that has a code.
-    pub(super) fn reason(self, name: &'a str) -> ReadResult<Option<Reason>> {
-        for reason in self.all(name) {
+    pub(super) fn read_reason(self, name: &'a str) -> ReadResult<Option<Reason>> {
+        for reason in self.children_named(name) {
             if let Some(code) = reason.any_id(&["Rsn/Cd", "Rsn/Prtry"])? {
-                return Ok(Some(Reason { code, text: reason.lines("AddtlInf") }));
+                return Ok(Some(Reason { code, text: reason.join_child_texts("AddtlInf") }));
             }
         }
         Ok(None)
     }
 
     /// Reads a reference to a whole message.
-    pub(super) fn original_group(self) -> ReadResult<Original> {
-        Ok(Original {
+    pub(super) fn original_group(self) -> ReadResult<OriginalReference> {
+        Ok(OriginalReference {
             message_id: self.id("OrgnlMsgId")?,
             message_name: self.id("OrgnlMsgNmId")?,
-            ..Original::default()
+            ..OriginalReference::default()
         })
     }
 
     /// Reads a reference to a transaction. `group` names its message unless the transaction does so itself.
-    pub(super) fn original(self, group: Option<ElementRef<'a>>) -> ReadResult<Original> {
-        let group = self.optional("OrgnlGrpInf")?.or(group).map(ElementRef::original_group).transpose()?;
-        let instruction_id = self.text("OrgnlInstrId", ID)?;
-        let end_to_end_id = self.text("OrgnlEndToEndId", ID)?;
-        let uetr = self.uetr("OrgnlUETR")?;
-        Ok(Original {
-            transaction_id: self.text("OrgnlTxId", ID)?.or_else(|| {
+    pub(super) fn read_original_reference(
+        self,
+        group: Option<ElementRef<'a>>,
+    ) -> ReadResult<OriginalReference> {
+        let group =
+            self.optional_element("OrgnlGrpInf")?.or(group).map(ElementRef::original_group).transpose()?;
+        let instruction_id = self.read_text("OrgnlInstrId", ID_LENGTH_MAX)?;
+        let end_to_end_id = self.read_text("OrgnlEndToEndId", ID_LENGTH_MAX)?;
+        let uetr = self.read_uetr("OrgnlUETR")?;
+        Ok(OriginalReference {
+            transaction_id: self.read_text("OrgnlTxId", ID_LENGTH_MAX)?.or_else(|| {
                 substitute_id(uetr.as_deref(), instruction_id.as_deref(), end_to_end_id.as_deref())
             }),
             instruction_id,
             end_to_end_id,
             uetr,
-            amount: self.money("OrgnlIntrBkSttlmAmt")?.or(self.money("OrgnlTxRef/IntrBkSttlmAmt")?),
-            settlement_date: self.date("OrgnlIntrBkSttlmDt")?.or(self.date("OrgnlTxRef/IntrBkSttlmDt")?),
-            debtor_agent: self.agent("OrgnlTxRef/DbtrAgt")?,
+            amount: self
+                .read_amount("OrgnlIntrBkSttlmAmt")?
+                .or(self.read_amount("OrgnlTxRef/IntrBkSttlmAmt")?),
+            settlement_date: self
+                .read_date("OrgnlIntrBkSttlmDt")?
+                .or(self.read_date("OrgnlTxRef/IntrBkSttlmDt")?),
+            debtor_agent: self.read_agent("OrgnlTxRef/DbtrAgt")?,
             ..group.unwrap_or_default()
         })
     }

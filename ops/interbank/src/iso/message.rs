@@ -17,24 +17,24 @@ pub struct IsoMessage {
     /// The receiver.
     pub to: Agent,
     /// The content.
-    pub body: Body,
+    pub body: IsoMessageBody,
 }
 
 /// The content of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Body {
+pub enum IsoMessageBody {
     /// pacs.008.
     Transfers(Vec<CreditTransfer>),
     /// pacs.002.
     Statuses(Vec<TransactionStatus>),
     /// pacs.004.
-    Returns(Vec<Return>),
+    Returns(Vec<PaymentReturn>),
     /// pacs.028.
     StatusRequests(Vec<StatusRequest>),
     /// camt.056.
-    Recalls(Vec<Recall>),
+    Recalls(Vec<RecallRequest>),
     /// camt.029.
-    Resolutions(Vec<Resolution>),
+    Resolutions(Vec<RecallResolution>),
     /// camt.053.
     Statements(Vec<SettlementStatement>),
     /// camt.054, which has no balances.
@@ -43,7 +43,7 @@ pub enum Body {
     Rejection(MessageRejection),
 }
 
-impl Body {
+impl IsoMessageBody {
     /// Returns the message type.
     pub fn kind(&self) -> IsoKind {
         match self {
@@ -98,17 +98,17 @@ impl IsoKind {
     ];
 
     /// Returns the type of a message name in any version, such as `pacs.008.001.08` or `pacs.008`.
-    pub fn of(name: &str) -> Option<Self> {
+    pub fn from_message_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| name.starts_with(kind.name()))
     }
 
     /// Returns the name without a version, such as `pacs.008`.
     pub fn name(self) -> &'static str {
-        &self.versions()[0][.."pacs.008".len()]
+        &self.supported_versions()[0][.."pacs.008".len()]
     }
 
     /// Returns the full names of the supported versions, oldest first.
-    pub fn versions(self) -> &'static [&'static str] {
+    pub fn supported_versions(self) -> &'static [&'static str] {
         match self {
             Self::Transfer => &["pacs.008.001.08"],
             Self::Status => &["pacs.002.001.10"],
@@ -123,7 +123,7 @@ impl IsoKind {
     }
 
     /// Returns the name of the element inside `Document`.
-    pub(super) fn root(self) -> &'static str {
+    pub(super) fn root_element_name(self) -> &'static str {
         match self {
             Self::Transfer => "FIToFICstmrCdtTrf",
             Self::Status => "FIToFIPmtStsRpt",
@@ -170,7 +170,7 @@ pub struct CreditTransfer {
 
 /// A reference to an earlier transaction or message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Original {
+pub struct OriginalReference {
     /// The id of the earlier message. Empty if the sender omitted it.
     pub message_id: String,
     /// The name of the earlier message, such as `pacs.008.001.08`. Empty if the sender omitted it.
@@ -191,9 +191,9 @@ pub struct Original {
     pub debtor_agent: Agent,
 }
 
-impl Original {
+impl OriginalReference {
     /// Returns a reference to a transfer in the given message.
-    pub fn of(message_id: &str, message_name: &str, transfer: &CreditTransfer) -> Self {
+    pub fn from_transfer(message_id: &str, message_name: &str, transfer: &CreditTransfer) -> Self {
         Self {
             message_id: message_id.to_owned(),
             message_name: message_name.to_owned(),
@@ -271,7 +271,7 @@ impl StatusCode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionStatus {
     /// The subject of the status.
-    pub original: Original,
+    pub original: OriginalReference,
     /// The status.
     pub code: StatusCode,
     /// The reason for a rejection.
@@ -282,11 +282,11 @@ pub struct TransactionStatus {
 
 /// The return of a settled transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Return {
+pub struct PaymentReturn {
     /// The id that is unique at the returning bank.
     pub id: String,
     /// The returned transfer.
-    pub original: Original,
+    pub original: OriginalReference,
     /// The returned amount, which may be less than the original one.
     pub amount: CurrencyAmount,
     /// The settlement date of the return.
@@ -301,29 +301,29 @@ pub struct StatusRequest {
     /// The request's id.
     pub id: String,
     /// The transaction.
-    pub original: Original,
+    pub original: OriginalReference,
 }
 
 /// A request to return a settled transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recall {
+pub struct RecallRequest {
     /// The recall's id.
     pub id: String,
     /// The recalled transfer.
-    pub original: Original,
+    pub original: OriginalReference,
     /// The reason, such as `DUPL`, `TECH`, `FRAD` or `CUST`.
     pub reason: Reason,
 }
 
 /// The response to a recall. It moves no money: an accepted recall is followed by a [`Return`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Resolution {
+pub struct RecallResolution {
     /// The response's id.
     pub id: String,
     /// The [`Recall::id`].
     pub recall_id: Option<String>,
     /// The recalled transfer.
-    pub original: Original,
+    pub original: OriginalReference,
     /// The decision.
     pub outcome: RecallOutcome,
     /// The reason for a rejection.
@@ -349,16 +349,16 @@ pub struct SettlementStatement {
     /// The account number, up to 34 characters.
     pub account: String,
     /// The booked balance before the entries.
-    pub opening: Option<Balance>,
+    pub opening: Option<StatementBalance>,
     /// The booked balance after the entries.
-    pub closing: Option<Balance>,
+    pub closing: Option<StatementBalance>,
     /// One entry for each transaction.
     pub entries: Vec<SettlementEntry>,
 }
 
 /// A balance in a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Balance {
+pub struct StatementBalance {
     /// The absolute amount.
     pub amount: CurrencyAmount,
     /// Whether the balance is in the bank's favour.

@@ -1,13 +1,14 @@
 //! Finds the message in a document or envelope, and converts it to a [`IsoMessage`].
 
 use super::error::{ReadError, ReadErrorKind};
-use super::fields::{ID, ReadResult, substitute_id};
+use super::fields::{ID_LENGTH_MAX, ReadResult, substitute_id};
 use super::message::{
-    Balance, Body, CreditTransfer, IsoKind, IsoMessage, MessageRejection, Recall, RecallOutcome, Resolution,
-    Return, SettlementEntry, SettlementStatement, StatusCode, StatusRequest, TransactionStatus,
+    CreditTransfer, IsoKind, IsoMessage, IsoMessageBody, MessageRejection, PaymentReturn, RecallOutcome,
+    RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatementBalance, StatusCode,
+    StatusRequest, TransactionStatus,
 };
 use super::reason::{self, Reason};
-use super::tree::{ElementRef, Tree};
+use super::tree::{ElementRef, XmlTree};
 use super::values::{self, Agent, CurrencyAmount};
 use jiff::Timestamp;
 use serde::Deserialize;
@@ -36,7 +37,7 @@ impl Default for IsoLimits {
 /// Reads a message in any supported version. It may be a bare `Document`, or be wrapped in any envelope with or
 /// without a business application header.
 pub fn read(bytes: &[u8], limits: &IsoLimits) -> Result<IsoMessage, ReadError> {
-    read_versions(bytes, limits, &|kind, name| kind.versions().contains(&name))
+    read_versions(bytes, limits, &|kind, name| kind.supported_versions().contains(&name))
 }
 
 /// Reads a message whose type and full name satisfy `is_supported`.
@@ -48,16 +49,19 @@ pub(crate) fn read_versions(
     let limit = limits.message_bytes_max.min(i32::MAX as usize);
     let is_oversized = bytes.len() > limit;
     let bytes = if is_oversized { bytes.get(..PREFIX_BYTES).unwrap_or(bytes) } else { bytes };
-    let (tree, parsed) = Tree::parse(bytes);
-    let parts = tree.outermost(|name| name == "AppHdr" || kind_of_root(name).is_some());
+    let (tree, parsed) = XmlTree::parse(bytes);
+    let parts = tree.outermost_matching(|name| name == "AppHdr" || kind_of_root(name).is_some());
     let (headers, roots): (Vec<ElementRef<'_>>, Vec<ElementRef<'_>>) =
         parts.into_iter().partition(|part| part.name() == "AppHdr");
     let header = headers.first().copied();
-    let root = roots.first().copied().or_else(|| tree.outermost(|name| name == "Document").first().copied());
+    let root = roots
+        .first()
+        .copied()
+        .or_else(|| tree.outermost_matching(|name| name == "Document").first().copied());
     let name = root
-        .and_then(|root| root.namespace(bytes))
+        .and_then(|root| root.resolve_namespace(bytes))
         .and_then(|namespace| namespace.strip_prefix(NAMESPACE_PREFIX).map(str::to_owned))
-        .filter(|name| values::is_text(name, ID));
+        .filter(|name| values::is_text(name, ID_LENGTH_MAX));
 
     let convert = || {
         if is_oversized {
@@ -67,23 +71,23 @@ pub(crate) fn read_versions(
         let (Some(root), Some(name)) = (root, &name) else { return Err(ReadErrorKind::Unsupported) };
         let kind = kind_of_root(root.name()).filter(|kind| is_supported(*kind, name));
         if roots.len() > 1 || headers.len() > 1 {
-            return Err(root.invalid("..", "contains more than one message"));
+            return Err(root.invalid_element_error("..", "contains more than one message"));
         }
-        message(kind.ok_or(ReadErrorKind::Unsupported)?, root, header, limits)
+        read_message(kind.ok_or(ReadErrorKind::Unsupported)?, root, header, limits)
     };
     convert().map_err(|kind| {
-        let ids = tree.outermost(|name| matches!(name, "MsgId" | "Assgnmt" | "BizMsgIdr"));
-        let ids = ids.into_iter().map(|node| node.find("Id").unwrap_or(node).content());
-        let message_id = ids.take(2).find(|id| values::is_text(id, ID)).map(str::to_owned);
+        let ids = tree.outermost_matching(|name| matches!(name, "MsgId" | "Assgnmt" | "BizMsgIdr"));
+        let ids = ids.into_iter().map(|node| node.find_by_path("Id").unwrap_or(node).text_content());
+        let message_id = ids.take(2).find(|id| values::is_text(id, ID_LENGTH_MAX)).map(str::to_owned);
         ReadError { kind, message_id, message_name: name.clone() }
     })
 }
 
 fn kind_of_root(name: &str) -> Option<IsoKind> {
-    IsoKind::ALL.into_iter().find(|kind| kind.root() == name)
+    IsoKind::ALL.into_iter().find(|kind| kind.root_element_name() == name)
 }
 
-fn message(
+fn read_message(
     kind: IsoKind,
     root: ElementRef<'_>,
     header: Option<ElementRef<'_>>,
@@ -92,15 +96,15 @@ fn message(
     let (id, created, mut from, mut to) = match kind {
         IsoKind::Rejection => {
             let id = header.and_then(|header| header.id("BizMsgIdr").ok());
-            let created = root.timestamp("Rsn/RjctnDtTm")?.unwrap_or(Timestamp::UNIX_EPOCH);
+            let created = root.read_timestamp("Rsn/RjctnDtTm")?.unwrap_or(Timestamp::UNIX_EPOCH);
             (id.unwrap_or(root.id("RltdRef/Ref")?), created, Agent::Unknown, Agent::Unknown)
         }
         IsoKind::Recall | IsoKind::Resolution => {
-            let case = root.required("Assgnmt")?;
-            case.required("Assgnr")?;
-            case.required("Assgne")?;
-            let created = case.need("CreDtTm", case.timestamp("CreDtTm")?)?;
-            (case.id("Id")?, created, case.agent("Assgnr/Agt")?, case.agent("Assgne/Agt")?)
+            let case = root.required_element("Assgnmt")?;
+            case.required_element("Assgnr")?;
+            case.required_element("Assgne")?;
+            let created = case.require_present("CreDtTm", case.read_timestamp("CreDtTm")?)?;
+            (case.id("Id")?, created, case.read_agent("Assgnr/Agt")?, case.read_agent("Assgne/Agt")?)
         }
         IsoKind::Transfer
         | IsoKind::Status
@@ -108,90 +112,97 @@ fn message(
         | IsoKind::StatusRequest
         | IsoKind::Statement
         | IsoKind::Notification => {
-            let group = root.required("GrpHdr")?;
-            let first = ["CdtTrfTxInf", "TxInfAndSts", "TxInf"].into_iter().find_map(|name| root.find(name));
-            let agents =
-                first.filter(|_| group.find("InstgAgt").is_none() && group.find("InstdAgt").is_none());
+            let group = root.required_element("GrpHdr")?;
+            let first =
+                ["CdtTrfTxInf", "TxInfAndSts", "TxInf"].into_iter().find_map(|name| root.find_by_path(name));
+            let agents = first.filter(|_| {
+                group.find_by_path("InstgAgt").is_none() && group.find_by_path("InstdAgt").is_none()
+            });
             let agents = agents.unwrap_or(group);
-            let created = group.need("CreDtTm", group.timestamp("CreDtTm")?)?;
-            (group.id("MsgId")?, created, agents.agent("InstgAgt")?, agents.agent("InstdAgt")?)
+            let created = group.require_present("CreDtTm", group.read_timestamp("CreDtTm")?)?;
+            (group.id("MsgId")?, created, agents.read_agent("InstgAgt")?, agents.read_agent("InstdAgt")?)
         }
     };
     if let Some(header) = header {
         for (agent, path) in [(&mut from, "Fr/FIId"), (&mut to, "To/FIId")] {
-            let named = header.agent(path)?;
+            let named = header.read_agent(path)?;
             if named != Agent::Unknown {
                 *agent = named;
             }
         }
     }
     let body = match kind {
-        IsoKind::Transfer => Body::Transfers(transfers(root, limits)?),
-        IsoKind::Status => Body::Statuses(statuses(root)?),
-        IsoKind::Return => Body::Returns(returns(root, &id, limits)?),
-        IsoKind::StatusRequest => Body::StatusRequests(status_requests(root, &id)?),
-        IsoKind::Recall => Body::Recalls(recalls(root, &id)?),
-        IsoKind::Resolution => Body::Resolutions(resolutions(root, &id)?),
-        IsoKind::Statement => Body::Statements(statements(root, "Stmt")?),
-        IsoKind::Notification => Body::Notifications(statements(root, "Ntfctn")?),
-        IsoKind::Rejection => Body::Rejection(MessageRejection {
+        IsoKind::Transfer => IsoMessageBody::Transfers(read_transfers(root, limits)?),
+        IsoKind::Status => IsoMessageBody::Statuses(read_statuses(root)?),
+        IsoKind::Return => IsoMessageBody::Returns(read_returns(root, &id, limits)?),
+        IsoKind::StatusRequest => IsoMessageBody::StatusRequests(status_requests(root, &id)?),
+        IsoKind::Recall => IsoMessageBody::Recalls(read_recalls(root, &id)?),
+        IsoKind::Resolution => IsoMessageBody::Resolutions(read_resolutions(root, &id)?),
+        IsoKind::Statement => IsoMessageBody::Statements(read_statements(root, "Stmt")?),
+        IsoKind::Notification => IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?),
+        IsoKind::Rejection => IsoMessageBody::Rejection(MessageRejection {
             reference: root.id("RltdRef/Ref")?,
-            reason: Reason { code: root.id("Rsn/RjctgPtyRsn")?, text: root.text("Rsn/RsnDesc", 350)? },
+            reason: Reason { code: root.id("Rsn/RjctgPtyRsn")?, text: root.read_text("Rsn/RsnDesc", 350)? },
         }),
     };
     Ok(IsoMessage { id, created, from, to, body })
 }
 
 /// Returns the transactions of a message that moves money, after checking their number.
-fn transactions<'a>(
+fn transaction_elements<'a>(
     root: ElementRef<'a>,
     name: &'a str,
     limits: &IsoLimits,
 ) -> ReadResult<Vec<ElementRef<'a>>> {
-    let nodes: Vec<ElementRef<'a>> = root.all(name).collect();
+    let nodes: Vec<ElementRef<'a>> = root.children_named(name).collect();
     if nodes.len() > limits.transactions_max {
         return Err(ReadErrorKind::TooLarge { limit: limits.transactions_max, unit: "transactions" });
     }
-    root.need(name, nodes.first())?;
+    root.require_present(name, nodes.first())?;
     if root.id("GrpHdr/NbOfTxs")?.parse() != Ok(nodes.len()) {
-        return Err(root.invalid("GrpHdr/NbOfTxs", "is not the number of transactions"));
+        return Err(root.invalid_element_error("GrpHdr/NbOfTxs", "is not the number of transactions"));
     }
     Ok(nodes)
 }
 
 fn check_total<'a>(root: ElementRef<'a>, path: &'a str, amounts: &[&CurrencyAmount]) -> ReadResult<()> {
-    let Some(total) = root.money(path)? else { return Ok(()) };
+    let Some(total) = root.read_amount(path)? else { return Ok(()) };
     let is_equal = amounts.iter().all(|amount| amount.currency == total.currency)
         && amounts.iter().map(|amount| amount.minor).sum::<u128>() == total.minor;
-    if is_equal { Ok(()) } else { Err(root.invalid(path, "is not the sum of the transactions")) }
+    if is_equal {
+        Ok(())
+    } else {
+        Err(root.invalid_element_error(path, "is not the sum of the transactions"))
+    }
 }
 
-fn transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<CreditTransfer>> {
-    let date = root.date("GrpHdr/IntrBkSttlmDt")?;
+fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<CreditTransfer>> {
+    let date = root.read_date("GrpHdr/IntrBkSttlmDt")?;
     let mut transfers = Vec::new();
-    for node in transactions(root, "CdtTrfTxInf", limits)? {
-        let ids = node.required("PmtId")?;
-        let (instruction_id, end_to_end_id) = (ids.text("InstrId", ID)?, ids.id("EndToEndId")?);
-        let uetr = ids.uetr("UETR")?;
+    for node in transaction_elements(root, "CdtTrfTxInf", limits)? {
+        let ids = node.required_element("PmtId")?;
+        let (instruction_id, end_to_end_id) =
+            (ids.read_text("InstrId", ID_LENGTH_MAX)?, ids.id("EndToEndId")?);
+        let uetr = ids.read_uetr("UETR")?;
         let transaction_id = ids
-            .text("TxId", ID)?
+            .read_text("TxId", ID_LENGTH_MAX)?
             .or_else(|| substitute_id(uetr.as_deref(), instruction_id.as_deref(), Some(&end_to_end_id)));
-        let remittance = node.optional("RmtInf")?;
-        let mut structured = remittance.into_iter().flat_map(|remittance| remittance.all("Strd"));
+        let remittance = node.optional_element("RmtInf")?;
+        let mut structured = remittance.into_iter().flat_map(|remittance| remittance.children_named("Strd"));
         transfers.push(CreditTransfer {
-            transaction_id: ids.need("TxId", transaction_id)?,
+            transaction_id: ids.require_present("TxId", transaction_id)?,
             instruction_id,
             end_to_end_id,
             uetr,
-            amount: node.need("IntrBkSttlmAmt", node.money("IntrBkSttlmAmt")?)?,
-            settlement_date: node.date("IntrBkSttlmDt")?.or(date),
-            accepted: node.timestamp("AccptncDtTm")?,
-            debtor: node.party(["Dbtr", "DbtrAcct", "DbtrAgt"])?,
-            creditor: node.party(["Cdtr", "CdtrAcct", "CdtrAgt"])?,
+            amount: node.require_present("IntrBkSttlmAmt", node.read_amount("IntrBkSttlmAmt")?)?,
+            settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
+            accepted: node.read_timestamp("AccptncDtTm")?,
+            debtor: node.read_party(["Dbtr", "DbtrAcct", "DbtrAgt"])?,
+            creditor: node.read_party(["Cdtr", "CdtrAcct", "CdtrAgt"])?,
             purpose: node.any_id(&["Purp/Cd", "Purp/Prtry"])?,
-            remittance: remittance.and_then(|remittance| remittance.lines("Ustrd")),
+            remittance: remittance.and_then(|remittance| remittance.join_child_texts("Ustrd")),
             creditor_reference: structured
-                .find_map(|part| part.text("CdtrRefInf/Ref", ID).transpose())
+                .find_map(|part| part.read_text("CdtrRefInf/Ref", ID_LENGTH_MAX).transpose())
                 .transpose()?,
         });
     }
@@ -200,19 +211,25 @@ fn transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<CreditT
     Ok(transfers)
 }
 
-fn returns(root: ElementRef<'_>, message_id: &str, limits: &IsoLimits) -> ReadResult<Vec<Return>> {
-    let (group, date) = (root.optional("OrgnlGrpInf")?, root.date("GrpHdr/IntrBkSttlmDt")?);
-    let group_reason = group.map_or(Ok(None), |group| group.reason("RtrRsnInf"))?;
-    let nodes = transactions(root, "TxInf", limits)?;
+fn read_returns(
+    root: ElementRef<'_>,
+    message_id: &str,
+    limits: &IsoLimits,
+) -> ReadResult<Vec<PaymentReturn>> {
+    let (group, date) = (root.optional_element("OrgnlGrpInf")?, root.read_date("GrpHdr/IntrBkSttlmDt")?);
+    let group_reason = group.map_or(Ok(None), |group| group.read_reason("RtrRsnInf"))?;
+    let nodes = transaction_elements(root, "TxInf", limits)?;
     let mut returns = Vec::new();
     for node in &nodes {
-        let id = node.text("RtrId", ID)?.or_else(|| (nodes.len() == 1).then(|| message_id.to_owned()));
-        let reason = node.reason("RtrRsnInf")?.or_else(|| group_reason.clone());
-        returns.push(Return {
-            id: node.need("RtrId", id)?,
-            original: node.original(group)?,
-            amount: node.need("RtrdIntrBkSttlmAmt", node.money("RtrdIntrBkSttlmAmt")?)?,
-            settlement_date: node.date("IntrBkSttlmDt")?.or(date),
+        let id = node
+            .read_text("RtrId", ID_LENGTH_MAX)?
+            .or_else(|| (nodes.len() == 1).then(|| message_id.to_owned()));
+        let reason = node.read_reason("RtrRsnInf")?.or_else(|| group_reason.clone());
+        returns.push(PaymentReturn {
+            id: node.require_present("RtrId", id)?,
+            original: node.read_original_reference(group)?,
+            amount: node.require_present("RtrdIntrBkSttlmAmt", node.read_amount("RtrdIntrBkSttlmAmt")?)?,
+            settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
             reason: reason.unwrap_or_else(|| Reason::new(reason::NOT_SPECIFIED)),
         });
     }
@@ -222,28 +239,28 @@ fn returns(root: ElementRef<'_>, message_id: &str, limits: &IsoLimits) -> ReadRe
 }
 
 /// Returns the only element of a list.
-fn sole<'a>(nodes: &[ElementRef<'a>]) -> Option<ElementRef<'a>> {
+fn single_element<'a>(nodes: &[ElementRef<'a>]) -> Option<ElementRef<'a>> {
     nodes.first().copied().filter(|_| nodes.len() == 1)
 }
 
 /// Reads the status of each transaction, and of each group that lists no transactions. A transaction without a
 /// status or reason of its own has its group's, as in SEPA's confirmations.
-fn statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
-    let groups: Vec<ElementRef<'_>> = root.all("OrgnlGrpInfAndSts").collect();
+fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
+    let groups: Vec<ElementRef<'_>> = root.children_named("OrgnlGrpInfAndSts").collect();
     let mut group_statuses = Vec::new();
     let mut by_id = std::collections::HashMap::new();
     for (index, group) in groups.iter().enumerate() {
         let original = group.original_group()?;
         by_id.insert(original.message_id.clone(), index);
-        group_statuses.push(group.text("GrpSts", 4)?.map(|code| (original, code)));
+        group_statuses.push(group.read_text("GrpSts", 4)?.map(|code| (original, code)));
     }
     let group_reasons =
-        groups.iter().map(|group| group.reason("StsRsnInf")).collect::<ReadResult<Vec<_>>>()?;
+        groups.iter().map(|group| group.read_reason("StsRsnInf")).collect::<ReadResult<Vec<_>>>()?;
     let mut is_listed = vec![false; groups.len()];
     let mut statuses = Vec::new();
-    for node in root.all("TxInfAndSts") {
-        let original = node.original(sole(&groups))?;
-        let (mut code, mut reason) = (node.text("TxSts", 4)?, node.reason("StsRsnInf")?);
+    for node in root.children_named("TxInfAndSts") {
+        let original = node.read_original_reference(single_element(&groups))?;
+        let (mut code, mut reason) = (node.read_text("TxSts", 4)?, node.read_reason("StsRsnInf")?);
         if let Some(&index) = by_id.get(&original.message_id) {
             is_listed[index] = true;
             if code.is_none() {
@@ -251,7 +268,7 @@ fn statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
                 reason = reason.or_else(|| group_reasons[index].clone());
             }
         }
-        let code = StatusCode::parse(&node.need("TxSts", code)?);
+        let code = StatusCode::parse(&node.require_present("TxSts", code)?);
         statuses.push(TransactionStatus {
             original,
             code,
@@ -273,11 +290,11 @@ fn statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
 }
 
 fn status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<StatusRequest>> {
-    let groups: Vec<ElementRef<'_>> = root.all("OrgnlGrpInf").collect();
+    let groups: Vec<ElementRef<'_>> = root.children_named("OrgnlGrpInf").collect();
     let mut requests = Vec::new();
-    for node in root.all("TxInf") {
-        let id = node.text("StsReqId", ID)?.unwrap_or_else(|| message_id.to_owned());
-        requests.push(StatusRequest { id, original: node.original(sole(&groups))? });
+    for node in root.children_named("TxInf") {
+        let id = node.read_text("StsReqId", ID_LENGTH_MAX)?.unwrap_or_else(|| message_id.to_owned());
+        requests.push(StatusRequest { id, original: node.read_original_reference(single_element(&groups))? });
     }
     if requests.is_empty() {
         for group in groups {
@@ -287,81 +304,82 @@ fn status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Sta
     Ok(requests)
 }
 
-fn recalls(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Recall>> {
-    let case = root.text("Case/Id", ID)?.unwrap_or_else(|| message_id.to_owned());
+fn read_recalls(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<RecallRequest>> {
+    let case = root.read_text("Case/Id", ID_LENGTH_MAX)?.unwrap_or_else(|| message_id.to_owned());
     let mut recalls = Vec::new();
-    for underlying in root.all("Undrlyg") {
-        let group = underlying.optional("OrgnlGrpInfAndCxl")?;
-        let group_reason = group.map_or(Ok(None), |group| group.reason("CxlRsnInf"))?;
-        let whole = group.filter(|_| underlying.find("TxInf").is_none());
-        for node in underlying.all("TxInf").chain(whole) {
-            let reason = node.reason("CxlRsnInf")?.or_else(|| group_reason.clone());
-            recalls.push(Recall {
+    for underlying in root.children_named("Undrlyg") {
+        let group = underlying.optional_element("OrgnlGrpInfAndCxl")?;
+        let group_reason = group.map_or(Ok(None), |group| group.read_reason("CxlRsnInf"))?;
+        let whole = group.filter(|_| underlying.find_by_path("TxInf").is_none());
+        for node in underlying.children_named("TxInf").chain(whole) {
+            let reason = node.read_reason("CxlRsnInf")?.or_else(|| group_reason.clone());
+            recalls.push(RecallRequest {
                 id: node.any_id(&["CxlId", "GrpCxlId", "Case/Id"])?.unwrap_or_else(|| case.clone()),
-                original: node.original(group)?,
+                original: node.read_original_reference(group)?,
                 reason: reason.unwrap_or_else(|| Reason::new(reason::NOT_SPECIFIED)),
             });
         }
     }
-    root.need("Undrlyg/TxInf", recalls.first())?;
+    root.require_present("Undrlyg/TxInf", recalls.first())?;
     Ok(recalls)
 }
 
-fn resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Resolution>> {
-    let overall = root.required("Sts")?.text("Conf", 4)?;
-    let case = root.text("RslvdCase/Id", ID)?;
+fn read_resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<RecallResolution>> {
+    let overall = root.required_element("Sts")?.read_text("Conf", 4)?;
+    let case = root.read_text("RslvdCase/Id", ID_LENGTH_MAX)?;
     let mut resolutions = Vec::new();
-    for details in root.all("CxlDtls") {
-        let group = details.optional("OrgnlGrpInfAndSts")?;
-        let group_case =
-            group.map_or(Ok(None), |group| group.text("RslvdCase/Id", ID))?.or_else(|| case.clone());
-        let whole = group.filter(|_| details.find("TxInfAndSts").is_none());
-        for node in details.all("TxInfAndSts").chain(whole) {
+    for details in root.children_named("CxlDtls") {
+        let group = details.optional_element("OrgnlGrpInfAndSts")?;
+        let group_case = group
+            .map_or(Ok(None), |group| group.read_text("RslvdCase/Id", ID_LENGTH_MAX))?
+            .or_else(|| case.clone());
+        let whole = group.filter(|_| details.find_by_path("TxInfAndSts").is_none());
+        for node in details.children_named("TxInfAndSts").chain(whole) {
             let code = node.any_id(&["TxCxlSts", "GrpCxlSts"])?;
-            resolutions.push(Resolution {
-                id: node.text("CxlStsId", ID)?.unwrap_or_else(|| message_id.to_owned()),
-                recall_id: node.text("RslvdCase/Id", ID)?.or_else(|| group_case.clone()),
-                original: node.original(group)?,
+            resolutions.push(RecallResolution {
+                id: node.read_text("CxlStsId", ID_LENGTH_MAX)?.unwrap_or_else(|| message_id.to_owned()),
+                recall_id: node.read_text("RslvdCase/Id", ID_LENGTH_MAX)?.or_else(|| group_case.clone()),
+                original: node.read_original_reference(group)?,
                 outcome: match code.as_deref().or(overall.as_deref()) {
                     Some("ACCR" | "CNCL" | "IPAY") => RecallOutcome::Accepted,
                     Some("RJCR") => RecallOutcome::Rejected,
                     _ => RecallOutcome::Pending,
                 },
-                reason: node.reason("CxlStsRsnInf")?,
+                reason: node.read_reason("CxlStsRsnInf")?,
             });
         }
     }
     Ok(resolutions)
 }
 
-fn statements<'a>(root: ElementRef<'a>, name: &'a str) -> ReadResult<Vec<SettlementStatement>> {
+fn read_statements<'a>(root: ElementRef<'a>, name: &'a str) -> ReadResult<Vec<SettlementStatement>> {
     let mut statements = Vec::new();
-    for node in root.all(name) {
+    for node in root.children_named(name) {
         let mut entries = Vec::new();
-        for entry in node.all("Ntry") {
+        for entry in node.children_named("Ntry") {
             entries.append(&mut split_entry(entry)?);
         }
         statements.push(SettlementStatement {
             id: node.id("Id")?,
-            account: node.need("Acct", node.account("Acct")?)?.id().to_owned(),
-            opening: balance(node, &["OPBD", "PRCD"])?,
-            closing: balance(node, &["CLBD"])?,
+            account: node.require_present("Acct", node.read_account("Acct")?)?.id().to_owned(),
+            opening: read_balance(node, &["OPBD", "PRCD"])?,
+            closing: read_balance(node, &["CLBD"])?,
             entries,
         });
     }
-    root.need(name, statements.first())?;
+    root.require_present(name, statements.first())?;
     Ok(statements)
 }
 
-fn balance(statement: ElementRef<'_>, codes: &[&str]) -> ReadResult<Option<Balance>> {
+fn read_balance(statement: ElementRef<'_>, codes: &[&str]) -> ReadResult<Option<StatementBalance>> {
     let has_code = |node: &ElementRef<'_>| {
-        node.find("Tp/CdOrPrtry/Cd").is_some_and(|code| codes.contains(&code.content()))
+        node.find_by_path("Tp/CdOrPrtry/Cd").is_some_and(|code| codes.contains(&code.text_content()))
     };
-    let Some(node) = statement.all("Bal").find(has_code) else { return Ok(None) };
-    Ok(Some(Balance {
-        amount: node.need("Amt", node.money("Amt")?)?,
-        is_credit: node.need("CdtDbtInd", node.is_credit()?)?,
-        date: node.need("Dt", node.date_choice("Dt")?)?,
+    let Some(node) = statement.children_named("Bal").find(has_code) else { return Ok(None) };
+    Ok(Some(StatementBalance {
+        amount: node.require_present("Amt", node.read_amount("Amt")?)?,
+        is_credit: node.require_present("CdtDbtInd", node.is_credit()?)?,
+        date: node.require_present("Dt", node.date_choice("Dt")?)?,
     }))
 }
 
@@ -369,30 +387,32 @@ fn balance(statement: ElementRef<'_>, codes: &[&str]) -> ReadResult<Option<Balan
 /// returned whole and without references, so that reconciliation reports it.
 fn split_entry(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEntry>> {
     let whole = SettlementEntry {
-        amount: node.need("Amt", node.money("Amt")?)?,
-        is_credit: node.need("CdtDbtInd", node.is_credit()?)?,
-        is_booked: node.required("Sts")?.text("Cd", 4)?.is_some_and(|code| code == "BOOK"),
+        amount: node.require_present("Amt", node.read_amount("Amt")?)?,
+        is_credit: node.require_present("CdtDbtInd", node.is_credit()?)?,
+        is_booked: node.required_element("Sts")?.read_text("Cd", 4)?.is_some_and(|code| code == "BOOK"),
         booking_date: node.date_choice("BookgDt")?,
-        message_id: node.text("AddtlInfInd/MsgId", ID)?,
-        message_name: node.text("AddtlInfInd/MsgNmId", ID)?,
+        message_id: node.read_text("AddtlInfInd/MsgId", ID_LENGTH_MAX)?,
+        message_name: node.read_text("AddtlInfInd/MsgNmId", ID_LENGTH_MAX)?,
         ..SettlementEntry::default()
     };
     let details: Vec<ElementRef<'_>> =
-        node.all("NtryDtls").flat_map(|details| details.all("TxDtls")).collect();
+        node.children_named("NtryDtls").flat_map(|details| details.children_named("TxDtls")).collect();
     let mut parts = Vec::new();
     for detail in &details {
-        let (uetr, instruction) = (detail.uetr("Refs/UETR")?, detail.text("Refs/InstrId", ID)?);
-        let end_to_end_id = detail.text("Refs/EndToEndId", ID)?;
+        let (uetr, instruction) =
+            (detail.read_uetr("Refs/UETR")?, detail.read_text("Refs/InstrId", ID_LENGTH_MAX)?);
+        let end_to_end_id = detail.read_text("Refs/EndToEndId", ID_LENGTH_MAX)?;
         let mut part = SettlementEntry {
-            message_id: detail.text("Refs/MsgId", ID)?.or_else(|| whole.message_id.clone()),
+            message_id: detail.read_text("Refs/MsgId", ID_LENGTH_MAX)?.or_else(|| whole.message_id.clone()),
             transaction_id: detail
-                .text("Refs/TxId", ID)?
+                .read_text("Refs/TxId", ID_LENGTH_MAX)?
                 .or_else(|| substitute_id(uetr.as_deref(), instruction.as_deref(), end_to_end_id.as_deref())),
             end_to_end_id,
             ..whole.clone()
         };
         if details.len() > 1 {
-            part.amount = detail.money("Amt")?.or(detail.money("AmtDtls/TxAmt/Amt")?).unwrap_or_default();
+            part.amount =
+                detail.read_amount("Amt")?.or(detail.read_amount("AmtDtls/TxAmt/Amt")?).unwrap_or_default();
             part.is_credit = detail.is_credit()?.unwrap_or(whole.is_credit);
         }
         parts.push(part);

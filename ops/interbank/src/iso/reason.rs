@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// The creditor's bank did not respond in time.
-pub const TIMEOUT: &str = "AB05";
+pub const CREDITOR_BANK_TIMEOUT: &str = "AB05";
 /// The account number is invalid or unknown.
 pub const INCORRECT_ACCOUNT: &str = "AC01";
 /// The account is closed.
@@ -21,7 +21,7 @@ pub const CURRENCY_NOT_ALLOWED: &str = "AM03";
 /// The account's funds do not cover the amount.
 pub const INSUFFICIENT_FUNDS: &str = "AM04";
 /// The transaction was already received.
-pub const DUPLICATE: &str = "AM05";
+pub const DUPLICATE_TRANSACTION: &str = "AM05";
 /// The amount is not the expected one.
 pub const WRONG_AMOUNT: &str = "AM09";
 /// The amount exceeds the settlement limit.
@@ -35,7 +35,7 @@ pub const INVALID_FORMAT: &str = "FF01";
 /// The return follows a recall.
 pub const FOLLOWING_RECALL: &str = "FOCR";
 /// The recall is rejected for legal reasons.
-pub const LEGAL: &str = "LEGL";
+pub const LEGAL_DECISION: &str = "LEGL";
 /// The bank gives no reason.
 pub const NOT_SPECIFIED: &str = "MS03";
 /// The customer did not respond to the recall.
@@ -51,7 +51,7 @@ pub const MISSING_DEBTOR_NAME: &str = "RR02";
 /// The creditor's name is missing.
 pub const MISSING_CREDITOR_NAME: &str = "RR03";
 /// A regulation forbids the payment.
-pub const REGULATORY: &str = "RR04";
+pub const REGULATORY_REASON: &str = "RR04";
 
 /// The reason for a rejection, return or recall.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,17 +1,17 @@
 //! A document in memory: its elements in document order, with all their text in one buffer.
 
 use super::error::ReadErrorKind;
-use fen_payments::iso::xml::{Token, XmlReader};
+use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_payments::reason::FileError;
 
-/// A range of [`Tree::pack_messages`].
+/// A range of [`XmlTree::pack_messages`].
 #[derive(Clone, Copy, Default)]
 struct BufferRange {
     start: u32,
     end: u32,
 }
 
-struct Element {
+struct XmlElement {
     name: BufferRange,
     prefix: BufferRange,
     text: BufferRange,
@@ -23,23 +23,23 @@ struct Element {
 }
 
 /// A parsed document, or the part of one that precedes an error.
-pub(super) struct Tree {
+pub(super) struct XmlTree {
     buffer: String,
-    elements: Vec<Element>,
+    elements: Vec<XmlElement>,
 }
 
 /// Converts an offset. The reader rejects input of 4 GiB or more, and a tree is smaller than its input.
-fn offset(value: usize) -> u32 {
+fn to_u32_offset(value: usize) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
-impl Tree {
+impl XmlTree {
     /// Parses a document. After an error the tree has the elements that were read before it.
     pub(super) fn parse(bytes: &[u8]) -> (Self, Result<(), ReadErrorKind>) {
         // Enough for a single transaction. The reservation of a large input must not grow with its length.
         let mut tree = Self { buffer: String::with_capacity(2 << 10), elements: Vec::with_capacity(96) };
         let result = tree
-            .fill(bytes)
+            .parse_elements(bytes)
             .map_err(|error| ReadErrorKind::Malformed(format!("{}: {}", error.location, error.message)));
         if result.is_ok() && tree.elements.is_empty() {
             return (tree, Err(ReadErrorKind::Malformed("the message is empty".to_owned())));
@@ -47,53 +47,53 @@ impl Tree {
         (tree, result)
     }
 
-    fn fill(&mut self, bytes: &[u8]) -> Result<(), FileError> {
+    fn parse_elements(&mut self, bytes: &[u8]) -> Result<(), FileError> {
         let mut xml = XmlReader::new(bytes);
         let mut open: Vec<usize> = Vec::new();
         loop {
             match xml.next()? {
-                Token::Open => {
+                XmlToken::Open => {
                     let (prefix, name) = xml.name().split_once(':').unwrap_or(("", xml.name()));
                     let inherited = open.last().map(|parent| self.elements[*parent].namespace);
-                    let declared = xml.attribute("xmlns").map(|namespace| self.store(namespace));
-                    let element = Element {
-                        name: self.store(name),
-                        prefix: self.store(prefix),
+                    let declared = xml.attribute("xmlns").map(|namespace| self.append_to_buffer(namespace));
+                    let element = XmlElement {
+                        name: self.append_to_buffer(name),
+                        prefix: self.append_to_buffer(prefix),
                         text: BufferRange::default(),
-                        currency: self.store(xml.attribute("Ccy").unwrap_or_default()),
+                        currency: self.append_to_buffer(xml.attribute("Ccy").unwrap_or_default()),
                         namespace: declared.or(inherited).unwrap_or_default(),
                         end: u32::MAX,
                     };
                     open.push(self.elements.len());
                     self.elements.push(element);
                 }
-                Token::Close => {
+                XmlToken::Close => {
                     let Some(index) = open.pop() else { continue };
                     if index + 1 == self.elements.len() {
-                        self.elements[index].text = self.store(xml.text());
+                        self.elements[index].text = self.append_to_buffer(xml.text());
                     }
-                    self.elements[index].end = offset(self.elements.len());
+                    self.elements[index].end = to_u32_offset(self.elements.len());
                 }
-                Token::End => return Ok(()),
+                XmlToken::End => return Ok(()),
             }
         }
     }
 
-    fn store(&mut self, text: &str) -> BufferRange {
-        let start = offset(self.buffer.len());
+    fn append_to_buffer(&mut self, text: &str) -> BufferRange {
+        let start = to_u32_offset(self.buffer.len());
         self.buffer.push_str(text);
-        BufferRange { start, end: offset(self.buffer.len()) }
+        BufferRange { start, end: to_u32_offset(self.buffer.len()) }
     }
 
-    fn get(&self, span: BufferRange) -> &str {
+    fn text_in_range(&self, span: BufferRange) -> &str {
         self.buffer.get(span.start as usize..span.end as usize).unwrap_or_default()
     }
 
     /// Returns the outermost elements whose names satisfy the predicate, in document order.
-    pub(super) fn outermost(&self, is_wanted: fn(&str) -> bool) -> Vec<ElementRef<'_>> {
+    pub(super) fn outermost_matching(&self, is_wanted: fn(&str) -> bool) -> Vec<ElementRef<'_>> {
         let (mut found, mut index) = (Vec::new(), 0);
         while let Some(element) = self.elements.get(index) {
-            if is_wanted(self.get(element.name)) {
+            if is_wanted(self.text_in_range(element.name)) {
                 found.push(ElementRef { tree: self, index });
                 index = element.end as usize;
             } else {
@@ -104,35 +104,35 @@ impl Tree {
     }
 }
 
-/// An element of a [`Tree`].
+/// An element of a [`XmlTree`].
 #[derive(Clone, Copy)]
 pub(super) struct ElementRef<'a> {
-    tree: &'a Tree,
+    tree: &'a XmlTree,
     index: usize,
 }
 
 impl<'a> ElementRef<'a> {
-    fn element(self) -> &'a Element {
+    fn element(self) -> &'a XmlElement {
         &self.tree.elements[self.index]
     }
 
     /// Returns the name without its prefix.
     pub(super) fn name(self) -> &'a str {
-        self.tree.get(self.element().name)
+        self.tree.text_in_range(self.element().name)
     }
 
     /// Returns the text of an element without children.
-    pub(super) fn content(self) -> &'a str {
-        self.tree.get(self.element().text)
+    pub(super) fn text_content(self) -> &'a str {
+        self.tree.text_in_range(self.element().text)
     }
 
     /// Returns the `Ccy` attribute.
-    pub(super) fn currency(self) -> &'a str {
-        self.tree.get(self.element().currency)
+    pub(super) fn currency_attribute(self) -> &'a str {
+        self.tree.text_in_range(self.element().currency)
     }
 
     /// Returns the children with the given name.
-    pub(super) fn all(self, name: &'a str) -> impl Iterator<Item = ElementRef<'a>> {
+    pub(super) fn children_named(self, name: &'a str) -> impl Iterator<Item = ElementRef<'a>> {
         let tree = self.tree;
         let end = tree.elements.len().min(self.element().end as usize);
         let at = move |index: usize| (index < end).then_some(ElementRef { tree, index });
@@ -141,26 +141,26 @@ impl<'a> ElementRef<'a> {
     }
 
     /// Follows a path such as `PmtId/TxId`, taking the first match at each step.
-    pub(super) fn find(self, path: &'a str) -> Option<ElementRef<'a>> {
-        path.split('/').try_fold(self, |node, name| node.all(name).next())
+    pub(super) fn find_by_path(self, path: &'a str) -> Option<ElementRef<'a>> {
+        path.split('/').try_fold(self, |node, name| node.children_named(name).next())
     }
 
     /// Returns the element's namespace. `bytes` is the tree's input, which is read again to resolve a prefix.
-    pub(super) fn namespace(self, bytes: &[u8]) -> Option<String> {
-        let prefix = self.tree.get(self.element().prefix);
+    pub(super) fn resolve_namespace(self, bytes: &[u8]) -> Option<String> {
+        let prefix = self.tree.text_in_range(self.element().prefix);
         if prefix.is_empty() {
-            return Some(self.tree.get(self.element().namespace).to_owned());
+            return Some(self.tree.text_in_range(self.element().namespace).to_owned());
         }
         let attribute = format!("xmlns:{prefix}");
         let (mut xml, mut scopes, mut opened) = (XmlReader::new(bytes), Vec::new(), 0);
         while opened <= self.index {
             match xml.next().ok()? {
-                Token::Open => {
+                XmlToken::Open => {
                     scopes.push(xml.attribute(&attribute).map(str::to_owned));
                     opened += 1;
                 }
-                Token::Close => drop(scopes.pop()),
-                Token::End => return None,
+                XmlToken::Close => drop(scopes.pop()),
+                XmlToken::End => return None,
             }
         }
         scopes.into_iter().flatten().next_back()

@@ -7,14 +7,14 @@ use std::fmt;
 pub(super) const MINOR_MAX: u128 = 999_999_999_999_999_999;
 
 /// Returns the number of decimals of an ISO 4217 currency, or 2 if the code is unknown.
-pub fn exponent(currency: &str) -> u8 {
+pub fn currency_decimals(currency: &str) -> u8 {
     Currency::from_code(currency).map_or(2, Currency::decimals)
 }
 
 /// An exact amount.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CurrencyAmount {
-    /// The amount in the currency's minor unit. See [`exponent`].
+    /// The amount in the currency's minor unit. See [`currency_decimals`].
     pub minor: u128,
     /// The ISO 4217 code.
     pub currency: String,
@@ -26,7 +26,7 @@ impl CurrencyAmount {
     pub fn parse(decimal: &str, currency: &str) -> Option<Self> {
         let decimal = decimal.strip_prefix('+').unwrap_or(decimal);
         let (whole, fraction) = decimal.split_once('.').unwrap_or((decimal, ""));
-        let decimals = usize::from(exponent(currency));
+        let decimals = usize::from(currency_decimals(currency));
         if (whole.is_empty() && fraction.is_empty()) || fraction.trim_end_matches('0').len() > decimals {
             return None;
         }
@@ -38,8 +38,8 @@ impl CurrencyAmount {
     }
 
     /// Returns the amount in major units with all the currency's decimals, such as `12.30`.
-    pub fn decimal(&self) -> String {
-        let decimals = exponent(&self.currency);
+    pub fn to_decimal_string(&self) -> String {
+        let decimals = currency_decimals(&self.currency);
         if decimals == 0 {
             return self.minor.to_string();
         }
@@ -50,7 +50,7 @@ impl CurrencyAmount {
 
 impl fmt::Display for CurrencyAmount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.decimal(), self.currency)
+        write!(f, "{} {}", self.to_decimal_string(), self.currency)
     }
 }
 

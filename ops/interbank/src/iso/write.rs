@@ -2,11 +2,11 @@
 
 use super::error::WriteError;
 use super::message::{
-    Body, CreditTransfer, IsoKind, IsoMessage, Original, Recall, RecallOutcome, Resolution, Return,
-    SettlementEntry, SettlementStatement, StatusRequest, TransactionStatus,
+    CreditTransfer, IsoKind, IsoMessage, IsoMessageBody, OriginalReference, PaymentReturn, RecallOutcome,
+    RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatusRequest, TransactionStatus,
 };
 use super::values::{self, AccountNumber, CurrencyAmount, Party};
-use super::writer::{ElementWriter, ID};
+use super::writer::{ElementWriter, ID_LENGTH_MAX};
 use serde::Deserialize;
 
 /// A scheme's choices among the options of the standard.
@@ -28,7 +28,7 @@ pub struct WireFormat {
 impl WireFormat {
     /// Returns the full name of a message type, such as `pacs.008.001.08`.
     pub fn message_name(&self, kind: IsoKind) -> &'static str {
-        let supported = kind.versions();
+        let supported = kind.supported_versions();
         supported
             .iter()
             .find(|name| self.versions.iter().any(|chosen| chosen == *name))
@@ -42,33 +42,33 @@ pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, Write
     let mut xml = ElementWriter::new();
     if format.header {
         xml.open("Envelope");
-        xml.open_in("AppHdr", "head.001.001.02");
-        xml.agent("Fr/FIId", &message.from);
-        xml.agent("To/FIId", &message.to);
-        xml.text("BizMsgIdr", &message.id, ID);
-        xml.text("MsgDefIdr", format.message_name(kind), ID);
-        xml.timestamp("CreDt", message.created);
+        xml.open_in_namespace("AppHdr", "head.001.001.02");
+        xml.write_agent("Fr/FIId", &message.from);
+        xml.write_agent("To/FIId", &message.to);
+        xml.write_text("BizMsgIdr", &message.id, ID_LENGTH_MAX);
+        xml.write_text("MsgDefIdr", format.message_name(kind), ID_LENGTH_MAX);
+        xml.write_timestamp("CreDt", message.created);
         xml.close();
     }
-    xml.open_in("Document", format.message_name(kind));
-    xml.open(kind.root());
+    xml.open_in_namespace("Document", format.message_name(kind));
+    xml.open(kind.root_element_name());
     let mut document = DocumentWriter { xml, message, format };
     match &message.body {
-        Body::Transfers(transfers) => document.transfers(transfers),
-        Body::Statuses(statuses) => document.statuses(statuses),
-        Body::Returns(returns) => document.returns(returns),
-        Body::StatusRequests(requests) => document.status_requests(requests),
-        Body::Recalls(recalls) => document.recalls(recalls),
-        Body::Resolutions(resolutions) => document.resolutions(resolutions),
-        Body::Statements(statements) => document.statements("Stmt", statements),
-        Body::Notifications(notifications) => document.statements("Ntfctn", notifications),
-        Body::Rejection(rejection) => {
+        IsoMessageBody::Transfers(transfers) => document.write_transfers(transfers),
+        IsoMessageBody::Statuses(statuses) => document.write_statuses(statuses),
+        IsoMessageBody::Returns(returns) => document.write_returns(returns),
+        IsoMessageBody::StatusRequests(requests) => document.status_requests(requests),
+        IsoMessageBody::Recalls(recalls) => document.write_recalls(recalls),
+        IsoMessageBody::Resolutions(resolutions) => document.write_resolutions(resolutions),
+        IsoMessageBody::Statements(statements) => document.write_statements("Stmt", statements),
+        IsoMessageBody::Notifications(notifications) => document.write_statements("Ntfctn", notifications),
+        IsoMessageBody::Rejection(rejection) => {
             let xml = &mut document.xml;
-            xml.text("RltdRef/Ref", &rejection.reference, ID);
+            xml.write_text("RltdRef/Ref", &rejection.reference, ID_LENGTH_MAX);
             xml.open("Rsn");
-            xml.text("RjctgPtyRsn", &rejection.reason.code, ID);
-            xml.timestamp("RjctnDtTm", message.created);
-            xml.explanation("RsnDesc", rejection.reason.text.as_deref(), 350);
+            xml.write_text("RjctgPtyRsn", &rejection.reason.code, ID_LENGTH_MAX);
+            xml.write_timestamp("RjctnDtTm", message.created);
+            xml.write_free_text("RsnDesc", rejection.reason.text.as_deref(), 350);
         }
     }
     document.xml.finish()
@@ -82,10 +82,10 @@ struct DocumentWriter<'a> {
 
 impl DocumentWriter<'_> {
     fn open_group_header(&mut self, count: usize) {
-        self.xml.check(count > 0, "GrpHdr", "has no transactions");
+        self.xml.record_error_unless(count > 0, "GrpHdr", "has no transactions");
         self.xml.open("GrpHdr");
-        self.xml.text("MsgId", &self.message.id, ID);
-        self.xml.timestamp("CreDtTm", self.message.created);
+        self.xml.write_text("MsgId", &self.message.id, ID_LENGTH_MAX);
+        self.xml.write_timestamp("CreDtTm", self.message.created);
     }
 
     fn close_group_header(&mut self) {
@@ -97,35 +97,35 @@ impl DocumentWriter<'_> {
     /// Writes the group header of a message that moves money.
     fn settlement_header(&mut self, total_name: &'static str, amounts: &[&CurrencyAmount]) {
         self.open_group_header(amounts.len());
-        self.xml.text("NbOfTxs", &amounts.len().to_string(), 15);
+        self.xml.write_text("NbOfTxs", &amounts.len().to_string(), 15);
         let currency = amounts.first().map(|amount| amount.currency.clone()).unwrap_or_default();
-        self.xml.check(
+        self.xml.record_error_unless(
             amounts.iter().all(|amount| amount.currency == currency),
             total_name,
             "mixes currencies",
         );
         let minor = amounts.iter().fold(0_u128, |sum, amount| sum.saturating_add(amount.minor));
-        self.xml.money(total_name, &CurrencyAmount { minor, currency });
+        self.xml.write_amount(total_name, &CurrencyAmount { minor, currency });
         self.xml.open("SttlmInf");
-        self.xml.text("SttlmMtd", "CLRG", 4);
+        self.xml.write_text("SttlmMtd", "CLRG", 4);
         if let Some(system) = &self.format.clearing_system {
-            self.xml.code("ClrSys", system, 3);
+            self.xml.write_code("ClrSys", system, 3);
         }
         self.xml.close();
         self.close_group_header();
     }
 
-    fn assignment(&mut self, count: usize) {
-        self.xml.check(count > 0, "Assgnmt", "has no transactions");
+    fn write_assignment(&mut self, count: usize) {
+        self.xml.record_error_unless(count > 0, "Assgnmt", "has no transactions");
         self.xml.open("Assgnmt");
-        self.xml.text("Id", &self.message.id, ID);
-        self.xml.agent("Assgnr/Agt", &self.message.from);
-        self.xml.agent("Assgne/Agt", &self.message.to);
-        self.xml.timestamp("CreDtTm", self.message.created);
+        self.xml.write_text("Id", &self.message.id, ID_LENGTH_MAX);
+        self.xml.write_agent("Assgnr/Agt", &self.message.from);
+        self.xml.write_agent("Assgne/Agt", &self.message.to);
+        self.xml.write_timestamp("CreDtTm", self.message.created);
         self.xml.close();
     }
 
-    fn transfers(&mut self, transfers: &[CreditTransfer]) {
+    fn write_transfers(&mut self, transfers: &[CreditTransfer]) {
         let amounts: Vec<&CurrencyAmount> = transfers.iter().map(|transfer| &transfer.amount).collect();
         self.settlement_header("TtlIntrBkSttlmAmt", &amounts);
         for transfer in transfers {
@@ -133,41 +133,41 @@ impl DocumentWriter<'_> {
         }
     }
 
-    fn statuses(&mut self, statuses: &[TransactionStatus]) {
+    fn write_statuses(&mut self, statuses: &[TransactionStatus]) {
         self.open_group_header(statuses.len());
         self.close_group_header();
         let xml = &mut self.xml;
         for status in statuses.iter().filter(|status| status.original.transaction_id.is_none()) {
             xml.open("OrgnlGrpInfAndSts");
             original_message(xml, &status.original);
-            xml.text("GrpSts", status.code.as_str(), 4);
-            xml.reason("StsRsnInf", status.reason.as_ref());
+            xml.write_text("GrpSts", status.code.as_str(), 4);
+            xml.write_reason("StsRsnInf", status.reason.as_ref());
             xml.close();
         }
         for status in statuses.iter().filter(|status| status.original.transaction_id.is_some()) {
             xml.open("TxInfAndSts");
             original_ids(xml, &status.original);
-            xml.text("TxSts", status.code.as_str(), 4);
-            xml.reason("StsRsnInf", status.reason.as_ref());
-            xml.date("FctvIntrBkSttlmDt/Dt", status.settlement_date);
+            xml.write_text("TxSts", status.code.as_str(), 4);
+            xml.write_reason("StsRsnInf", status.reason.as_ref());
+            xml.write_date("FctvIntrBkSttlmDt/Dt", status.settlement_date);
             original_reference(xml, &status.original);
             xml.close();
         }
     }
 
-    fn returns(&mut self, returns: &[Return]) {
+    fn write_returns(&mut self, returns: &[PaymentReturn]) {
         let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
         self.settlement_header("TtlRtrdIntrBkSttlmAmt", &amounts);
         let xml = &mut self.xml;
         for item in returns {
             xml.open("TxInf");
-            xml.text("RtrId", &item.id, ID);
+            xml.write_text("RtrId", &item.id, ID_LENGTH_MAX);
             original_ids(xml, &item.original);
             original_settlement(xml, &item.original);
-            xml.money("RtrdIntrBkSttlmAmt", &item.amount);
-            xml.date("IntrBkSttlmDt", item.settlement_date);
-            xml.text("ChrgBr", "SLEV", 4);
-            xml.reason("RtrRsnInf", Some(&item.reason));
+            xml.write_amount("RtrdIntrBkSttlmAmt", &item.amount);
+            xml.write_date("IntrBkSttlmDt", item.settlement_date);
+            xml.write_text("ChrgBr", "SLEV", 4);
+            xml.write_reason("RtrRsnInf", Some(&item.reason));
             xml.known_agent("OrgnlTxRef/DbtrAgt", &item.original.debtor_agent);
             xml.close();
         }
@@ -179,30 +179,30 @@ impl DocumentWriter<'_> {
         let xml = &mut self.xml;
         for request in requests {
             xml.open("TxInf");
-            xml.text("StsReqId", &request.id, ID);
+            xml.write_text("StsReqId", &request.id, ID_LENGTH_MAX);
             original_ids(xml, &request.original);
             original_reference(xml, &request.original);
             xml.close();
         }
     }
 
-    fn recalls(&mut self, recalls: &[Recall]) {
-        self.assignment(recalls.len());
+    fn write_recalls(&mut self, recalls: &[RecallRequest]) {
+        self.write_assignment(recalls.len());
         let xml = &mut self.xml;
         xml.open("Undrlyg");
         for recall in recalls {
             xml.open("TxInf");
-            xml.text("CxlId", &recall.id, ID);
+            xml.write_text("CxlId", &recall.id, ID_LENGTH_MAX);
             original_ids(xml, &recall.original);
             original_settlement(xml, &recall.original);
-            xml.reason("CxlRsnInf", Some(&recall.reason));
+            xml.write_reason("CxlRsnInf", Some(&recall.reason));
             xml.known_agent("OrgnlTxRef/DbtrAgt", &recall.original.debtor_agent);
             xml.close();
         }
     }
 
-    fn resolutions(&mut self, resolutions: &[Resolution]) {
-        self.assignment(resolutions.len());
+    fn write_resolutions(&mut self, resolutions: &[RecallResolution]) {
+        self.write_assignment(resolutions.len());
         let xml = &mut self.xml;
         let all = |outcome| resolutions.iter().all(|resolution| resolution.outcome == outcome);
         let overall = [
@@ -210,7 +210,7 @@ impl DocumentWriter<'_> {
             (RecallOutcome::Rejected, "RJCR"),
             (RecallOutcome::Pending, "PDCR"),
         ];
-        xml.text(
+        xml.write_text(
             "Sts/Conf",
             overall.into_iter().find(|(outcome, _)| all(*outcome)).map_or("PECR", |(_, code)| code),
             4,
@@ -218,11 +218,11 @@ impl DocumentWriter<'_> {
         xml.open("CxlDtls");
         for resolution in resolutions {
             xml.open("TxInfAndSts");
-            xml.text("CxlStsId", &resolution.id, ID);
+            xml.write_text("CxlStsId", &resolution.id, ID_LENGTH_MAX);
             if let Some(recall_id) = &resolution.recall_id {
                 xml.open("RslvdCase");
-                xml.text("Id", recall_id, ID);
-                xml.agent("Cretr/Agt", &resolution.original.debtor_agent);
+                xml.write_text("Id", recall_id, ID_LENGTH_MAX);
+                xml.write_agent("Cretr/Agt", &resolution.original.debtor_agent);
                 xml.close();
             }
             original_ids(xml, &resolution.original);
@@ -231,24 +231,24 @@ impl DocumentWriter<'_> {
                 RecallOutcome::Pending => "PDCR",
                 RecallOutcome::Rejected => "RJCR",
             };
-            xml.text("TxCxlSts", code, 4);
-            xml.reason("CxlStsRsnInf", resolution.reason.as_ref());
+            xml.write_text("TxCxlSts", code, 4);
+            xml.write_reason("CxlStsRsnInf", resolution.reason.as_ref());
             original_reference(xml, &resolution.original);
             xml.close();
         }
     }
 
-    fn statements(&mut self, name: &'static str, statements: &[SettlementStatement]) {
+    fn write_statements(&mut self, name: &'static str, statements: &[SettlementStatement]) {
         self.open_group_header(statements.len());
         let has_balances = self.message.body.kind() == IsoKind::Statement;
         let xml = &mut self.xml;
         xml.close();
         for statement in statements {
             xml.open(name);
-            xml.text("Id", &statement.id, ID);
-            xml.account("Acct", Some(&AccountNumber::parse(&statement.account)));
+            xml.write_text("Id", &statement.id, ID_LENGTH_MAX);
+            xml.write_account("Acct", Some(&AccountNumber::parse(&statement.account)));
             let has_any = statement.opening.is_some() || statement.closing.is_some();
-            xml.check(
+            xml.record_error_unless(
                 has_any == has_balances,
                 "Bal",
                 "is required in a statement and not allowed in a notification",
@@ -256,9 +256,9 @@ impl DocumentWriter<'_> {
             for (code, balance) in [("OPBD", &statement.opening), ("CLBD", &statement.closing)] {
                 let Some(balance) = balance else { continue };
                 xml.open("Bal");
-                xml.text("Tp/CdOrPrtry/Cd", code, 4);
+                xml.write_text("Tp/CdOrPrtry/Cd", code, 4);
                 signed_amount(xml, &balance.amount, balance.is_credit);
-                xml.date("Dt/Dt", Some(balance.date));
+                xml.write_date("Dt/Dt", Some(balance.date));
                 xml.close();
             }
             for entry in &statement.entries {
@@ -272,43 +272,43 @@ impl DocumentWriter<'_> {
 fn write_transfer(xml: &mut ElementWriter, transfer: &CreditTransfer, format: &WireFormat) {
     xml.open("CdtTrfTxInf");
     xml.open("PmtId");
-    xml.optional("InstrId", transfer.instruction_id.as_deref(), ID);
-    xml.text("EndToEndId", &transfer.end_to_end_id, ID);
-    xml.text("TxId", &transfer.transaction_id, ID);
-    xml.matching("UETR", transfer.uetr.as_deref(), values::is_uetr);
+    xml.write_optional_text("InstrId", transfer.instruction_id.as_deref(), ID_LENGTH_MAX);
+    xml.write_text("EndToEndId", &transfer.end_to_end_id, ID_LENGTH_MAX);
+    xml.write_text("TxId", &transfer.transaction_id, ID_LENGTH_MAX);
+    xml.write_validated_text("UETR", transfer.uetr.as_deref(), values::is_uetr);
     xml.close();
     if format.service_level.is_some() || format.local_instrument.is_some() {
         xml.open("PmtTpInf");
         if let Some(level) = &format.service_level {
-            xml.code("SvcLvl", level, 4);
+            xml.write_code("SvcLvl", level, 4);
         }
         if let Some(instrument) = &format.local_instrument {
-            xml.code("LclInstrm", instrument, 4);
+            xml.write_code("LclInstrm", instrument, 4);
         }
         xml.close();
     }
-    xml.money("IntrBkSttlmAmt", &transfer.amount);
-    xml.date("IntrBkSttlmDt", transfer.settlement_date);
+    xml.write_amount("IntrBkSttlmAmt", &transfer.amount);
+    xml.write_date("IntrBkSttlmDt", transfer.settlement_date);
     if let Some(accepted) = transfer.accepted {
-        xml.timestamp("AccptncDtTm", accepted);
+        xml.write_timestamp("AccptncDtTm", accepted);
     }
-    xml.text("ChrgBr", "SLEV", 4);
+    xml.write_text("ChrgBr", "SLEV", 4);
     write_party(xml, "Dbtr", &transfer.debtor);
-    xml.account("DbtrAcct", transfer.debtor.account.as_ref());
-    xml.agent("DbtrAgt", &transfer.debtor.agent);
-    xml.agent("CdtrAgt", &transfer.creditor.agent);
+    xml.write_account("DbtrAcct", transfer.debtor.account.as_ref());
+    xml.write_agent("DbtrAgt", &transfer.debtor.agent);
+    xml.write_agent("CdtrAgt", &transfer.creditor.agent);
     write_party(xml, "Cdtr", &transfer.creditor);
-    xml.account("CdtrAcct", transfer.creditor.account.as_ref());
+    xml.write_account("CdtrAcct", transfer.creditor.account.as_ref());
     if let Some(purpose) = &transfer.purpose {
-        xml.code("Purp", purpose, 4);
+        xml.write_code("Purp", purpose, 4);
     }
     if transfer.remittance.is_some() || transfer.creditor_reference.is_some() {
         xml.open("RmtInf");
-        xml.optional("Ustrd", transfer.remittance.as_deref(), 140);
+        xml.write_optional_text("Ustrd", transfer.remittance.as_deref(), 140);
         if let Some(reference) = &transfer.creditor_reference {
             xml.open("Strd/CdtrRefInf");
-            xml.text("Tp/CdOrPrtry/Cd", "SCOR", 4);
-            xml.text("Ref", reference, ID);
+            xml.write_text("Tp/CdOrPrtry/Cd", "SCOR", 4);
+            xml.write_text("Ref", reference, ID_LENGTH_MAX);
             xml.close();
         }
         xml.close();
@@ -318,13 +318,13 @@ fn write_transfer(xml: &mut ElementWriter, transfer: &CreditTransfer, format: &W
 
 fn write_party(xml: &mut ElementWriter, name: &'static str, party: &Party) {
     xml.open(name);
-    xml.optional("Nm", party.name.as_deref(), 140);
+    xml.write_optional_text("Nm", party.name.as_deref(), 140);
     if party.country.is_some() || !party.address.is_empty() {
         xml.open("PstlAdr");
-        xml.matching("Ctry", party.country.as_deref(), values::is_country);
-        xml.check(party.address.len() <= 7, "AdrLine", "is repeated more than 7 times");
+        xml.write_validated_text("Ctry", party.country.as_deref(), values::is_country);
+        xml.record_error_unless(party.address.len() <= 7, "AdrLine", "is repeated more than 7 times");
         for line in &party.address {
-            xml.text("AdrLine", line, 70);
+            xml.write_text("AdrLine", line, 70);
         }
         xml.close();
     }
@@ -334,60 +334,60 @@ fn write_party(xml: &mut ElementWriter, name: &'static str, party: &Party) {
 fn write_entry(xml: &mut ElementWriter, entry: &SettlementEntry) {
     xml.open("Ntry");
     signed_amount(xml, &entry.amount, entry.is_credit);
-    xml.text("Sts/Cd", if entry.is_booked { "BOOK" } else { "PDNG" }, 4);
-    xml.date("BookgDt/Dt", entry.booking_date);
+    xml.write_text("Sts/Cd", if entry.is_booked { "BOOK" } else { "PDNG" }, 4);
+    xml.write_date("BookgDt/Dt", entry.booking_date);
     xml.open("BkTxCd/Domn");
-    xml.text("Cd", "PMNT", 4);
+    xml.write_text("Cd", "PMNT", 4);
     xml.open("Fmly");
-    xml.text("Cd", if entry.is_credit { "RCDT" } else { "ICDT" }, 4);
-    xml.text("SubFmlyCd", "OTHR", 4);
+    xml.write_text("Cd", if entry.is_credit { "RCDT" } else { "ICDT" }, 4);
+    xml.write_text("SubFmlyCd", "OTHR", 4);
     xml.close();
     xml.close();
-    xml.optional("AddtlInfInd/MsgNmId", entry.message_name.as_deref(), ID);
+    xml.write_optional_text("AddtlInfInd/MsgNmId", entry.message_name.as_deref(), ID_LENGTH_MAX);
     xml.open("NtryDtls/TxDtls/Refs");
-    xml.optional("MsgId", entry.message_id.as_deref(), ID);
-    xml.optional("EndToEndId", entry.end_to_end_id.as_deref(), ID);
-    xml.optional("TxId", entry.transaction_id.as_deref(), ID);
+    xml.write_optional_text("MsgId", entry.message_id.as_deref(), ID_LENGTH_MAX);
+    xml.write_optional_text("EndToEndId", entry.end_to_end_id.as_deref(), ID_LENGTH_MAX);
+    xml.write_optional_text("TxId", entry.transaction_id.as_deref(), ID_LENGTH_MAX);
     xml.close();
     xml.close();
 }
 
 fn signed_amount(xml: &mut ElementWriter, amount: &CurrencyAmount, is_credit: bool) {
-    xml.money("Amt", amount);
-    xml.text("CdtDbtInd", if is_credit { "CRDT" } else { "DBIT" }, 4);
+    xml.write_amount("Amt", amount);
+    xml.write_text("CdtDbtInd", if is_credit { "CRDT" } else { "DBIT" }, 4);
 }
 
-fn original_message(xml: &mut ElementWriter, original: &Original) {
-    xml.text("OrgnlMsgId", &original.message_id, ID);
-    xml.text("OrgnlMsgNmId", &original.message_name, ID);
+fn original_message(xml: &mut ElementWriter, original: &OriginalReference) {
+    xml.write_text("OrgnlMsgId", &original.message_id, ID_LENGTH_MAX);
+    xml.write_text("OrgnlMsgNmId", &original.message_name, ID_LENGTH_MAX);
 }
 
-fn original_ids(xml: &mut ElementWriter, original: &Original) {
+fn original_ids(xml: &mut ElementWriter, original: &OriginalReference) {
     if !original.message_id.is_empty() {
         xml.open("OrgnlGrpInf");
         original_message(xml, original);
         xml.close();
     }
-    xml.optional("OrgnlInstrId", original.instruction_id.as_deref(), ID);
-    xml.optional("OrgnlEndToEndId", original.end_to_end_id.as_deref(), ID);
-    xml.optional("OrgnlTxId", original.transaction_id.as_deref(), ID);
-    xml.matching("OrgnlUETR", original.uetr.as_deref(), values::is_uetr);
+    xml.write_optional_text("OrgnlInstrId", original.instruction_id.as_deref(), ID_LENGTH_MAX);
+    xml.write_optional_text("OrgnlEndToEndId", original.end_to_end_id.as_deref(), ID_LENGTH_MAX);
+    xml.write_optional_text("OrgnlTxId", original.transaction_id.as_deref(), ID_LENGTH_MAX);
+    xml.write_validated_text("OrgnlUETR", original.uetr.as_deref(), values::is_uetr);
 }
 
 /// Writes the original amount and date in the message types that have their own elements for them.
-fn original_settlement(xml: &mut ElementWriter, original: &Original) {
+fn original_settlement(xml: &mut ElementWriter, original: &OriginalReference) {
     if let Some(amount) = &original.amount {
-        xml.money("OrgnlIntrBkSttlmAmt", amount);
+        xml.write_amount("OrgnlIntrBkSttlmAmt", amount);
     }
-    xml.date("OrgnlIntrBkSttlmDt", original.settlement_date);
+    xml.write_date("OrgnlIntrBkSttlmDt", original.settlement_date);
 }
 
-fn original_reference(xml: &mut ElementWriter, original: &Original) {
+fn original_reference(xml: &mut ElementWriter, original: &OriginalReference) {
     xml.open("OrgnlTxRef");
     if let Some(amount) = &original.amount {
-        xml.money("IntrBkSttlmAmt", amount);
+        xml.write_amount("IntrBkSttlmAmt", amount);
     }
-    xml.date("IntrBkSttlmDt", original.settlement_date);
+    xml.write_date("IntrBkSttlmDt", original.settlement_date);
     xml.known_agent("DbtrAgt", &original.debtor_agent);
     xml.close();
 }

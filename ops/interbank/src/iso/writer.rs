@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 
 /// The maximum length of an identifier.
-pub(super) const ID: usize = 35;
+pub(super) const ID_LENGTH_MAX: usize = 35;
 
 /// An XML document under construction. It keeps the first error, so callers check once at the end.
 pub(super) struct ElementWriter {
@@ -32,7 +32,12 @@ impl ElementWriter {
         self.error.map_or(Ok(self.out.into_bytes()), Err)
     }
 
-    pub(super) fn check(&mut self, is_valid: bool, element: &'static str, problem: &'static str) {
+    pub(super) fn record_error_unless(
+        &mut self,
+        is_valid: bool,
+        element: &'static str,
+        problem: &'static str,
+    ) {
         if !is_valid {
             self.error.get_or_insert(WriteError { element, problem });
         }
@@ -47,7 +52,7 @@ impl ElementWriter {
     }
 
     /// Opens an element in the namespace of a message, such as `pacs.008.001.08`.
-    pub(super) fn open_in(&mut self, name: &'static str, message_name: &str) {
+    pub(super) fn open_in_namespace(&mut self, name: &'static str, message_name: &str) {
         self.out.extend(["<", name, " xmlns=\"urn:iso:std:iso:20022:tech:xsd:", message_name, "\">"]);
         self.open.push(name);
     }
@@ -58,8 +63,12 @@ impl ElementWriter {
         }
     }
 
-    pub(super) fn text(&mut self, path: &'static str, text: &str, length_max: usize) {
-        self.check(values::is_text(text, length_max), path, "is empty, too long or has a control character");
+    pub(super) fn write_text(&mut self, path: &'static str, text: &str, length_max: usize) {
+        self.record_error_unless(
+            values::is_text(text, length_max),
+            path,
+            "is empty, too long or has a control character",
+        );
         self.open(path);
         for character in text.chars() {
             match character {
@@ -74,60 +83,79 @@ impl ElementWriter {
         self.close();
     }
 
-    pub(super) fn optional(&mut self, path: &'static str, text: Option<&str>, length_max: usize) {
+    pub(super) fn write_optional_text(&mut self, path: &'static str, text: Option<&str>, length_max: usize) {
         if let Some(text) = text {
-            self.text(path, text, length_max);
+            self.write_text(path, text, length_max);
         }
     }
 
-    pub(super) fn matching(&mut self, path: &'static str, text: Option<&str>, is_valid: fn(&str) -> bool) {
-        self.check(text.is_none_or(is_valid), path, "has an invalid format");
-        self.optional(path, text, usize::MAX);
+    pub(super) fn write_validated_text(
+        &mut self,
+        path: &'static str,
+        text: Option<&str>,
+        is_valid: fn(&str) -> bool,
+    ) {
+        self.record_error_unless(text.is_none_or(is_valid), path, "has an invalid format");
+        self.write_optional_text(path, text, usize::MAX);
     }
 
     /// Writes free text, shortened and without the characters that XML forbids.
-    pub(super) fn explanation(&mut self, path: &'static str, text: Option<&str>, length_max: usize) {
+    pub(super) fn write_free_text(&mut self, path: &'static str, text: Option<&str>, length_max: usize) {
         let characters = text.unwrap_or_default().chars().filter(|character| values::is_xml_char(*character));
         let text: String = characters.take(length_max).collect();
         if !text.is_empty() {
-            self.text(path, &text, length_max);
+            self.write_text(path, &text, length_max);
         }
     }
 
     /// Writes an external code if it is short enough to be one, and otherwise a proprietary code.
-    pub(super) fn code(&mut self, path: &'static str, code: &str, external_length_max: usize) {
+    pub(super) fn write_code(&mut self, path: &'static str, code: &str, external_length_max: usize) {
         self.open(path);
-        self.text(if code.chars().count() <= external_length_max { "Cd" } else { "Prtry" }, code, ID);
+        self.write_text(
+            if code.chars().count() <= external_length_max { "Cd" } else { "Prtry" },
+            code,
+            ID_LENGTH_MAX,
+        );
         self.close();
     }
 
-    pub(super) fn money(&mut self, name: &'static str, money: &CurrencyAmount) {
-        self.check(values::is_currency(&money.currency), name, "has an invalid currency");
-        self.check(money.minor <= MINOR_MAX, name, "has more than 18 digits");
-        self.out.extend(["<", name, " Ccy=\"", &money.currency, "\">", &money.decimal(), "</", name, ">"]);
+    pub(super) fn write_amount(&mut self, name: &'static str, money: &CurrencyAmount) {
+        self.record_error_unless(values::is_currency(&money.currency), name, "has an invalid currency");
+        self.record_error_unless(money.minor <= MINOR_MAX, name, "has more than 18 digits");
+        self.out.extend([
+            "<",
+            name,
+            " Ccy=\"",
+            &money.currency,
+            "\">",
+            &money.to_decimal_string(),
+            "</",
+            name,
+            ">",
+        ]);
     }
 
-    pub(super) fn date(&mut self, path: &'static str, date: Option<Date>) {
+    pub(super) fn write_date(&mut self, path: &'static str, date: Option<Date>) {
         if let Some(date) = date {
-            self.check(date.year() > 0, path, "is before the year 1");
-            self.text(path, &date.to_string(), ID);
+            self.record_error_unless(date.year() > 0, path, "is before the year 1");
+            self.write_text(path, &date.to_string(), ID_LENGTH_MAX);
         }
     }
 
-    pub(super) fn timestamp(&mut self, path: &'static str, timestamp: Timestamp) {
-        self.check(timestamp >= Timestamp::UNIX_EPOCH, path, "is before 1970");
-        self.text(path, &format!("{timestamp:.3}"), ID);
+    pub(super) fn write_timestamp(&mut self, path: &'static str, timestamp: Timestamp) {
+        self.record_error_unless(timestamp >= Timestamp::UNIX_EPOCH, path, "is before 1970");
+        self.write_text(path, &format!("{timestamp:.3}"), ID_LENGTH_MAX);
     }
 
-    pub(super) fn agent(&mut self, path: &'static str, agent: &Agent) {
+    pub(super) fn write_agent(&mut self, path: &'static str, agent: &Agent) {
         self.open(path);
         self.open("FinInstnId");
         match agent {
-            Agent::Bic(bic) => self.matching("BICFI", Some(bic), values::is_bic),
+            Agent::Bic(bic) => self.write_validated_text("BICFI", Some(bic), values::is_bic),
             Agent::Member { system, id } => {
                 self.open("ClrSysMmbId");
-                self.optional("ClrSysId/Cd", system.as_deref(), 5);
-                self.text("MmbId", id, ID);
+                self.write_optional_text("ClrSysId/Cd", system.as_deref(), 5);
+                self.write_text("MmbId", id, ID_LENGTH_MAX);
                 self.close();
             }
             Agent::Unknown => {}
@@ -138,25 +166,27 @@ impl ElementWriter {
 
     pub(super) fn known_agent(&mut self, path: &'static str, agent: &Agent) {
         if *agent != Agent::Unknown {
-            self.agent(path, agent);
+            self.write_agent(path, agent);
         }
     }
 
-    pub(super) fn account(&mut self, path: &'static str, account: Option<&AccountNumber>) {
+    pub(super) fn write_account(&mut self, path: &'static str, account: Option<&AccountNumber>) {
         let Some(account) = account else { return };
         self.open(path);
         match account {
-            AccountNumber::Iban(iban) => self.matching("Id/IBAN", Some(iban), values::has_iban_form),
-            AccountNumber::Other(id) => self.text("Id/Othr/Id", id, 34),
+            AccountNumber::Iban(iban) => {
+                self.write_validated_text("Id/IBAN", Some(iban), values::has_iban_form)
+            }
+            AccountNumber::Other(id) => self.write_text("Id/Othr/Id", id, 34),
         }
         self.close();
     }
 
-    pub(super) fn reason(&mut self, path: &'static str, reason: Option<&Reason>) {
+    pub(super) fn write_reason(&mut self, path: &'static str, reason: Option<&Reason>) {
         let Some(reason) = reason else { return };
         self.open(path);
-        self.code("Rsn", &reason.code, 4);
-        self.explanation("AddtlInf", reason.text.as_deref(), 105);
+        self.write_code("Rsn", &reason.code, 4);
+        self.write_free_text("AddtlInf", reason.text.as_deref(), 105);
         self.close();
     }
 }

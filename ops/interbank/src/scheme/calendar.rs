@@ -10,7 +10,7 @@ use serde::Deserialize;
 #[serde(try_from = "CalendarFile")]
 pub struct SchemeCalendar {
     pub(super) time_zone: TimeZone,
-    closed: Vec<Closure>,
+    closed: Vec<NonBankingDayRule>,
 }
 
 #[derive(Deserialize)]
@@ -22,7 +22,7 @@ struct CalendarFile {
 
 /// A rule for days that are not banking days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Closure {
+enum NonBankingDayRule {
     Weekly(Weekday),
     Yearly {
         month: i8,
@@ -33,12 +33,13 @@ enum Closure {
     Once(Date),
 }
 
-const WEEKDAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
+const WEEKDAY_NAMES: [&str; 7] =
+    ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
 
-impl Closure {
+impl NonBankingDayRule {
     fn parse(text: &str) -> Option<Self> {
         if let Some((_, weekday)) =
-            WEEKDAYS.into_iter().zip(Weekday::Monday.cycle_forward()).find(|(name, _)| *name == text)
+            WEEKDAY_NAMES.into_iter().zip(Weekday::Monday.cycle_forward()).find(|(name, _)| *name == text)
         {
             return Some(Self::Weekly(weekday));
         }
@@ -57,7 +58,7 @@ impl Closure {
             Self::Weekly(weekday) => date.weekday() == weekday,
             Self::Yearly { month, day } => (date.month(), date.day()) == (month, day),
             Self::Easter(days) => {
-                easter(date.year()).is_some_and(|easter| easter.saturating_add(days.days()) == date)
+                easter_sunday(date.year()).is_some_and(|easter| easter.saturating_add(days.days()) == date)
             }
             Self::Once(day) => date == day,
         }
@@ -65,7 +66,7 @@ impl Closure {
 }
 
 /// Returns Easter Sunday in the Gregorian calendar, by Lichtenberg's form of Gauss's algorithm.
-fn easter(year: i16) -> Option<Date> {
+fn easter_sunday(year: i16) -> Option<Date> {
     let number = i32::from(year);
     let (century, golden) = (number / 100, number % 19);
     let solar = (3 * century + 3) / 4;
@@ -83,11 +84,12 @@ impl TryFrom<CalendarFile> for SchemeCalendar {
         let time_zone =
             TimeZone::get(&file.time_zone).map_err(|_| format!("unknown time zone '{}'", file.time_zone))?;
         let parse = |text: &String| {
-            Closure::parse(text)
+            NonBankingDayRule::parse(text)
                 .ok_or_else(|| format!("'{text}' is not a weekday, MM-DD, YYYY-MM-DD or easter+N"))
         };
         let closed = file.closed.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
-        if Weekday::Monday.cycle_forward().take(7).all(|day| closed.contains(&Closure::Weekly(day))) {
+        if Weekday::Monday.cycle_forward().take(7).all(|day| closed.contains(&NonBankingDayRule::Weekly(day)))
+        {
             return Err("the calendar has no banking days".to_owned());
         }
         Ok(Self { time_zone, closed })
@@ -96,7 +98,7 @@ impl TryFrom<CalendarFile> for SchemeCalendar {
 
 impl SchemeCalendar {
     /// Returns the date in the scheme's time zone.
-    pub fn date(&self, at: Timestamp) -> Date {
+    pub fn local_date(&self, at: Timestamp) -> Date {
         self.time_zone.to_datetime(at).date()
     }
 

@@ -5,7 +5,7 @@ use crate::iso::{self, CurrencyAmount, IsoKind};
 use fen_terms::Currency;
 use toml::{Table, Value};
 
-const BUILTIN: [(&str, &str); 3] = [
+const BUILTIN_PROFILES: [(&str, &str); 3] = [
     ("sepa-instant", include_str!("../../profiles/sepa-instant.toml")),
     ("fednow", include_str!("../../profiles/fednow.toml")),
     ("batch", include_str!("../../profiles/batch.toml")),
@@ -36,7 +36,7 @@ pub enum ProfileError {
 }
 
 fn builtin_text(name: &str) -> Option<&'static str> {
-    BUILTIN.iter().find(|(builtin, _)| *builtin == name).map(|(_, text)| *text)
+    BUILTIN_PROFILES.iter().find(|(builtin, _)| *builtin == name).map(|(_, text)| *text)
 }
 
 impl Profile {
@@ -80,8 +80,9 @@ impl Profile {
 
     fn validate(&self) -> Result<(), ProfileError> {
         let Self { messages, statuses, limits, clock, .. } = self;
-        let is_supported =
-            |name: &String| IsoKind::of(name).is_some_and(|kind| self.message_name(kind) == name);
+        let is_supported = |name: &String| {
+            IsoKind::from_message_name(name).is_some_and(|kind| self.message_name(kind) == name)
+        };
         let is_status = |code: &String| iso::is_text(code, 4) && code != "RJCT";
         let codes = [&messages.clearing_system, &messages.service_level, &messages.local_instrument];
         let rules = [

@@ -1,10 +1,11 @@
 //! A scheme's rules, and the checks and decisions that follow from them.
 
 use super::calendar::SchemeCalendar;
-use super::timing::{Cycle, Cycles, RecallRules, SchemeClock};
+use super::timing::{Cycles, RecallRules, SchemeClock, SettlementCycle};
 use crate::iso::{
-    self, AccountNumber, Agent, Body, CreditTransfer, IsoKind, IsoLimits, IsoMessage, MessageRejection,
-    Original, Party, ReadError, Reason, StatusCode, TransactionStatus, WireFormat, WriteError, reason,
+    self, AccountNumber, Agent, CreditTransfer, IsoKind, IsoLimits, IsoMessage, IsoMessageBody,
+    MessageRejection, OriginalReference, Party, ReadError, Reason, StatusCode, TransactionStatus, WireFormat,
+    WriteError, reason,
 };
 use jiff::Timestamp;
 use jiff::civil::Date;
@@ -126,7 +127,7 @@ impl Profile {
     }
 
     /// Returns the bank with the given BIC or routing number. See [`Profile::is_agent`] for its validity.
-    pub fn agent(&self, id: &str) -> Agent {
+    pub fn agent_from_id(&self, id: &str) -> Agent {
         match self.agents {
             AgentFormat::Bic => Agent::Bic(id.to_owned()),
             AgentFormat::RoutingNumber => {
@@ -144,39 +145,43 @@ impl Profile {
     }
 
     /// Checks a transfer against the scheme's rules, and returns the reason for rejecting it.
-    pub fn check(&self, transfer: &CreditTransfer) -> Result<(), Reason> {
+    pub fn check_transfer(&self, transfer: &CreditTransfer) -> Result<(), Reason> {
         let CreditTransfer { amount, debtor, creditor, .. } = transfer;
-        require(
+        ensure_or_reject(
             amount.currency == self.currency,
             reason::CURRENCY_NOT_ALLOWED,
             "the scheme has another currency",
         )?;
-        require(amount.minor > 0, reason::ZERO_AMOUNT, "the amount is zero")?;
+        ensure_or_reject(amount.minor > 0, reason::ZERO_AMOUNT, "the amount is zero")?;
         let is_allowed = self.amount_max.is_none_or(|limit| amount.minor <= limit)
-            && iso::CurrencyAmount::parse(&amount.decimal(), &amount.currency).is_some();
-        require(is_allowed, reason::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum")?;
-        require(
+            && iso::CurrencyAmount::parse(&amount.to_decimal_string(), &amount.currency).is_some();
+        ensure_or_reject(is_allowed, reason::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum")?;
+        ensure_or_reject(
             self.has_account(creditor),
             reason::INCORRECT_ACCOUNT,
             "the creditor's account number is invalid",
         )?;
-        require(
+        ensure_or_reject(
             self.has_account(debtor),
             reason::MISSING_DEBTOR_ACCOUNT,
             "the debtor's account number is invalid",
         )?;
-        require(
+        ensure_or_reject(
             self.is_agent(creditor.agent.id()),
             reason::INCORRECT_BANK,
             "the creditor's bank is invalid",
         )?;
-        require(self.is_agent(debtor.agent.id()), reason::INCORRECT_BANK, "the debtor's bank is invalid")?;
-        require(
+        ensure_or_reject(
+            self.is_agent(debtor.agent.id()),
+            reason::INCORRECT_BANK,
+            "the debtor's bank is invalid",
+        )?;
+        ensure_or_reject(
             self.has_name(debtor),
             reason::MISSING_DEBTOR_NAME,
             "the debtor's name is missing or invalid",
         )?;
-        require(
+        ensure_or_reject(
             self.has_name(creditor),
             reason::MISSING_CREDITOR_NAME,
             "the creditor's name is missing or invalid",
@@ -189,9 +194,13 @@ impl Profile {
             (transfer.creditor_reference.as_ref(), 35, "the reference must be 1 to 35 characters"),
             (transfer.remittance.as_ref(), 140, "the remittance information must be 1 to 140 characters"),
         ] {
-            require(text.is_none_or(|text| iso::is_text(text, length_max)), reason::INVALID_FORMAT, problem)?;
+            ensure_or_reject(
+                text.is_none_or(|text| iso::is_text(text, length_max)),
+                reason::INVALID_FORMAT,
+                problem,
+            )?;
         }
-        require(
+        ensure_or_reject(
             transfer.uetr.as_deref().is_none_or(iso::is_uetr),
             reason::INVALID_FORMAT,
             "the UETR is invalid",
@@ -215,33 +224,33 @@ impl Profile {
 
     /// Returns the scheme's rejection of an unreadable message. It quotes up to 35 characters of
     /// `fallback_reference` if the message's id is unknown.
-    pub fn reject(&self, error: &ReadError, fallback_reference: &str) -> Body {
+    pub fn build_rejection(&self, error: &ReadError, fallback_reference: &str) -> IsoMessageBody {
         let reference =
             error.message_id.clone().unwrap_or_else(|| fallback_reference.chars().take(35).collect());
         match self.rejection {
             RejectionFormat::MessageReject => {
-                Body::Rejection(MessageRejection { reference, reason: error.reason() })
+                IsoMessageBody::Rejection(MessageRejection { reference, reason: error.rejection_reason() })
             }
-            RejectionFormat::GroupStatus => Body::Statuses(vec![TransactionStatus {
-                original: Original {
+            RejectionFormat::GroupStatus => IsoMessageBody::Statuses(vec![TransactionStatus {
+                original: OriginalReference {
                     message_id: reference,
                     message_name: error.message_name.clone().unwrap_or_else(|| "NOTPROVIDED".to_owned()),
-                    ..Original::default()
+                    ..OriginalReference::default()
                 },
                 code: StatusCode::Rejected,
-                reason: Some(error.reason()),
+                reason: Some(error.rejection_reason()),
                 settlement_date: None,
             }]),
         }
     }
 
     /// Returns the status with which the bank accepts an incoming payment.
-    pub fn acceptance(&self) -> StatusCode {
+    pub fn acceptance_status(&self) -> StatusCode {
         StatusCode::parse(&self.statuses.acceptance)
     }
 
     /// Returns the meaning of a transaction status from the clearing house. Unknown codes are not final.
-    pub fn outcome(&self, code: &StatusCode) -> SettlementOutcome {
+    pub fn settlement_outcome(&self, code: &StatusCode) -> SettlementOutcome {
         if *code == StatusCode::Rejected {
             SettlementOutcome::Rejected
         } else if self.statuses.settled.iter().any(|settled| settled == code.as_str()) {
@@ -257,13 +266,13 @@ impl Profile {
     }
 
     /// Returns the first cycle whose cut-off is later than `after`, or `None` in an instant scheme.
-    pub fn next_cycle(&self, after: Timestamp) -> Option<Cycle> {
+    pub fn next_cycle(&self, after: Timestamp) -> Option<SettlementCycle> {
         self.cycles.as_ref()?.next(&self.calendar, after)
     }
 
     /// Returns the settlement date of a payment that is sent at the given time.
     pub fn settlement_date(&self, at: Timestamp) -> Date {
-        self.next_cycle(at).map_or_else(|| self.calendar.date(at), |cycle| cycle.settlement_date)
+        self.next_cycle(at).map_or_else(|| self.calendar.local_date(at), |cycle| cycle.settlement_date)
     }
 
     /// Returns the last day on which a payment can be recalled for a reason, or `None` if there is no limit.
@@ -278,6 +287,6 @@ impl Profile {
     }
 }
 
-fn require(is_valid: bool, code: &str, problem: &str) -> Result<(), Reason> {
+fn ensure_or_reject(is_valid: bool, code: &str, problem: &str) -> Result<(), Reason> {
     if is_valid { Ok(()) } else { Err(Reason::new(code).with_text(problem)) }
 }

@@ -20,35 +20,35 @@ pub struct SchemeClock {
     restore_payer_after_ms: Option<NonZeroU32>,
 }
 
-fn duration(ms: NonZeroU32) -> Duration {
+fn duration_from_ms(ms: NonZeroU32) -> Duration {
     Duration::from_millis(ms.get().into())
 }
 
 impl SchemeClock {
     /// Returns the age above which an incoming payment is rejected.
     pub fn answer_within(&self) -> Option<Duration> {
-        self.answer_within_ms.map(duration)
+        self.answer_within_ms.map(duration_from_ms)
     }
 
     /// Returns the age at which a payment without a final status is in doubt.
     pub fn status_request_after(&self) -> Duration {
-        duration(self.status_request_after_ms)
+        duration_from_ms(self.status_request_after_ms)
     }
 
     /// Returns the interval between status requests for a payment in doubt.
     pub fn status_request_every(&self) -> Duration {
-        duration(self.status_request_every_ms)
+        duration_from_ms(self.status_request_every_ms)
     }
 
     /// Returns the age at which the payer of a payment in doubt must get the money back.
     pub fn restore_payer_after(&self) -> Option<Duration> {
-        self.restore_payer_after_ms.map(duration)
+        self.restore_payer_after_ms.map(duration_from_ms)
     }
 }
 
 /// One settlement cycle of a batch scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cycle {
+pub struct SettlementCycle {
     /// The time by which the clearing house must have received a payment.
     pub cut_off: Timestamp,
     /// The date on which the cycle settles.
@@ -93,19 +93,19 @@ impl TryFrom<CyclesFile> for Cycles {
 
 impl Cycles {
     /// Returns the first cycle whose cut-off is later than `after`.
-    pub(super) fn next(&self, calendar: &SchemeCalendar, after: Timestamp) -> Option<Cycle> {
+    pub(super) fn next(&self, calendar: &SchemeCalendar, after: Timestamp) -> Option<SettlementCycle> {
         match self {
             Self::Every(interval) => {
                 let interval = i64::from(interval.get());
                 let cut_off = (after.as_millisecond().div_euclid(interval) + 1) * interval;
                 let cut_off = Timestamp::from_millisecond(cut_off).ok()?;
-                Some(Cycle { cut_off, settlement_date: calendar.date(cut_off) })
+                Some(SettlementCycle { cut_off, settlement_date: calendar.local_date(cut_off) })
             }
-            Self::Daily(times) => calendar.banking_days(calendar.date(after)).find_map(|date| {
+            Self::Daily(times) => calendar.banking_days(calendar.local_date(after)).find_map(|date| {
                 let cut_offs =
                     times.iter().map(|time| calendar.time_zone.to_timestamp(date.to_datetime(*time)));
                 let cut_off = cut_offs.flatten().find(|cut_off| *cut_off > after)?;
-                Some(Cycle { cut_off, settlement_date: date })
+                Some(SettlementCycle { cut_off, settlement_date: date })
             }),
         }
     }

@@ -1,9 +1,9 @@
 //! Turns the matcher's results into alerts, for one name or for the whole customer file.
 
 use super::cases::Alert;
-use super::lists::Lists;
-use super::{ApiError, now};
-use crate::record_log::digest;
+use super::lists::LoadedLists;
+use super::{ApiError, now_rfc3339};
+use crate::record_log::hash_fields;
 use fen_customers::{CustomerFile, DetailField};
 use fen_screening::{ScreeningOutcome, ScreeningResult};
 use serde_json::json;
@@ -21,8 +21,8 @@ pub(super) struct AlertSubject<'a> {
 
 /// Returns the alert for a result, unless it is clear. Its id stays the same across versions of the lists for as long
 /// as the name matches the same entries, so a decision outlasts them.
-pub(super) fn alert_for(
-    lists: &Lists,
+pub(super) fn alert_unless_clear(
+    lists: &LoadedLists,
     subject: AlertSubject<'_>,
     name: &str,
     result: &ScreeningResult,
@@ -30,13 +30,13 @@ pub(super) fn alert_for(
     if result.outcome == ScreeningOutcome::Clear {
         return None;
     }
-    let hashes = lists.manifest.hashes();
+    let hashes = lists.manifest.list_hashes();
     let list_name =
         |hash: &str| hashes.iter().find(|(_, known)| *known == hash).map_or("", |(name, _)| name.as_str());
     let mut entries: Vec<[&str; 3]> =
         result.hits.iter().map(|hit| [list_name(&hit.list), &hit.entry, &hit.name]).collect();
     entries.sort_unstable();
-    let entries = format!("{:032x}", digest(&[json!(entries).to_string().as_bytes()]));
+    let entries = format!("{:032x}", hash_fields(&[json!(entries).to_string().as_bytes()]));
     let scope = match subject.payment {
         None => json!(["customer", subject.customer]),
         Some((payment, counterparty)) if counterparty.is_empty() || subject.customer.is_none() => {
@@ -48,7 +48,10 @@ pub(super) fn alert_for(
         |hit| json!({"list": list_name(&hit.list), "entry": hit.entry, "name": hit.name, "score": hit.score}),
     );
     Some(Alert {
-        id: format!("{:032x}", digest(&[scope.to_string().as_bytes(), name.as_bytes(), entries.as_bytes()])),
+        id: format!(
+            "{:032x}",
+            hash_fields(&[scope.to_string().as_bytes(), name.as_bytes(), entries.as_bytes()])
+        ),
         name: name.to_owned(),
         customer: subject.customer.map(|customer| customer.to_string()),
         payment: subject.payment.map(|(payment, _)| payment.to_owned()),
@@ -57,7 +60,7 @@ pub(super) fn alert_for(
         entries,
         lists: hashes,
         release: env!("CARGO_PKG_VERSION").to_owned(),
-        opened_at: now(),
+        opened_at: now_rfc3339(),
     })
 }
 
@@ -69,7 +72,10 @@ pub(super) struct CustomerAlerts {
 }
 
 /// Screens the name and the other name of every customer.
-pub(super) fn screen_customers(lists: &Lists, file: &dyn CustomerFile) -> Result<CustomerAlerts, ApiError> {
+pub(super) fn screen_customers(
+    lists: &LoadedLists,
+    file: &dyn CustomerFile,
+) -> Result<CustomerAlerts, ApiError> {
     let mut names = Vec::new();
     file.for_each_customer(&mut |customer, details| {
         let texts = [DetailField::Name, DetailField::OtherName].map(|field| details.get(field));
@@ -84,7 +90,12 @@ pub(super) fn screen_customers(lists: &Lists, file: &dyn CustomerFile) -> Result
         let alerts = names.iter().zip(results).filter_map(|((customer, name), result)| {
             Some((
                 *customer,
-                alert_for(lists, AlertSubject { customer: Some(*customer), payment: None }, name, &result)?,
+                alert_unless_clear(
+                    lists,
+                    AlertSubject { customer: Some(*customer), payment: None },
+                    name,
+                    &result,
+                )?,
             ))
         });
         alerts.collect()

@@ -4,7 +4,7 @@
 //! An event is durable before it takes effect. A crash can leave an incomplete last line, which is dropped. Any other
 //! unreadable line is an error, because it may hold a decision to block.
 
-use super::{ApiError, Verdict, now, storage_error};
+use super::{ApiError, ScreeningVerdict, now_rfc3339, storage_error};
 use crate::cipher::StateCipher;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -84,18 +84,18 @@ pub(super) struct ScreeningCase {
 }
 
 impl ScreeningCase {
-    pub(super) fn verdict(&self) -> Verdict {
+    pub(super) fn verdict(&self) -> ScreeningVerdict {
         let case = self.alert.id.clone();
         match self.decisions.last().map(|(proposal, ..)| proposal.decision) {
-            Some(CaseDecision::Clear) => Verdict::Clear,
-            None if !self.alert.is_equal => Verdict::Review { case },
-            Some(CaseDecision::Block) | None => Verdict::Block { case },
+            Some(CaseDecision::Clear) => ScreeningVerdict::Clear,
+            None if !self.alert.is_equal => ScreeningVerdict::Review { case },
+            Some(CaseDecision::Block) | None => ScreeningVerdict::Block { case },
         }
     }
 }
 
 /// All cases.
-pub(super) struct Cases {
+pub(super) struct CaseStore {
     path: PathBuf,
     file: File,
     cipher: Arc<StateCipher>,
@@ -105,7 +105,7 @@ pub(super) struct Cases {
     standing: BTreeMap<u64, Vec<String>>,
 }
 
-impl Cases {
+impl CaseStore {
     pub(super) fn open(path: PathBuf, cipher: Arc<StateCipher>) -> Result<Self, ApiError> {
         let mut content = Vec::new();
         let mut open = || {
@@ -155,7 +155,7 @@ impl Cases {
         }
     }
 
-    fn record(&mut self, event: CaseEvent) -> Result<(), ApiError> {
+    fn record_event(&mut self, event: CaseEvent) -> Result<(), ApiError> {
         let record = serde_json::to_vec(&event).map_err(Into::into);
         let record = record.and_then(|json| self.cipher.encrypt(EVENT_NAME, &json));
         let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, &error))?) + "\n";
@@ -179,14 +179,14 @@ impl Cases {
     }
 
     /// Returns the cases that the latest rescreening found for a customer.
-    pub(super) fn of_customer(&self, customer: u64) -> impl Iterator<Item = &ScreeningCase> {
+    pub(super) fn cases_for_customer(&self, customer: u64) -> impl Iterator<Item = &ScreeningCase> {
         self.standing.get(&customer).into_iter().flatten().filter_map(|id| self.by_id.get(id))
     }
 
     /// Opens a case for each alert that has none.
     pub(super) fn open_cases(&mut self, mut alerts: Vec<Alert>) -> Result<(), ApiError> {
         alerts.retain(|alert| !self.by_id.contains_key(&alert.id));
-        if alerts.is_empty() { Ok(()) } else { self.record(CaseEvent::Opened(alerts)) }
+        if alerts.is_empty() { Ok(()) } else { self.record_event(CaseEvent::Opened(alerts)) }
     }
 
     /// Records the result of screening all customers.
@@ -196,11 +196,11 @@ impl Cases {
             standing.entry(*customer).or_default().push(alert.id.clone());
         }
         self.open_cases(alerts.into_iter().map(|(_, alert)| alert).collect())?;
-        if standing == self.standing { Ok(()) } else { self.record(CaseEvent::Standing(standing)) }
+        if standing == self.standing { Ok(()) } else { self.record_event(CaseEvent::Standing(standing)) }
     }
 
     /// Proposes a decision. It replaces an earlier proposal, and an earlier decision once it is approved.
-    pub(super) fn propose(
+    pub(super) fn propose_decision(
         &mut self,
         id: &str,
         decision: CaseDecision,
@@ -215,13 +215,18 @@ impl Cases {
             decision,
             reason: reason.to_owned(),
             proposed_by: by.to_owned(),
-            proposed_at: now(),
+            proposed_at: now_rfc3339(),
         };
-        self.record(CaseEvent::Proposed { case: id.to_owned(), proposal })
+        self.record_event(CaseEvent::Proposed { case: id.to_owned(), proposal })
     }
 
     /// Approves the proposal. The approver states the decision, because the proposal may have changed since they read it.
-    pub(super) fn approve(&mut self, id: &str, decision: CaseDecision, by: &str) -> Result<(), ApiError> {
+    pub(super) fn approve_decision(
+        &mut self,
+        id: &str,
+        decision: CaseDecision,
+        by: &str,
+    ) -> Result<(), ApiError> {
         let case = self.get(id)?;
         let is_retry = |(last, approver, _): &(CaseProposal, String, String)| {
             last.decision == decision && approver == by
@@ -235,15 +240,19 @@ impl Cases {
             Some(proposal) if proposal.decision != decision => {
                 Err(ApiError::Conflict("the proposed decision is a different one".to_owned()))
             }
-            Some(_) => self.record(CaseEvent::Approved { case: id.to_owned(), by: by.to_owned(), at: now() }),
+            Some(_) => self.record_event(CaseEvent::Approved {
+                case: id.to_owned(),
+                by: by.to_owned(),
+                at: now_rfc3339(),
+            }),
         }
     }
 
     /// Returns `open`, `proposed`, `closed`, or `superseded` for a customer who no longer matches these entries.
-    pub(super) fn status_of(&self, case: &ScreeningCase) -> &'static str {
+    pub(super) fn case_status(&self, case: &ScreeningCase) -> &'static str {
         let Alert { id, customer, payment, .. } = &case.alert;
         let customer = customer.as_ref().and_then(|customer| customer.parse().ok());
-        let is_standing = |customer| self.of_customer(customer).any(|current| current.alert.id == *id);
+        let is_standing = |customer| self.cases_for_customer(customer).any(|current| current.alert.id == *id);
         if payment.is_none() && !customer.is_some_and(is_standing) {
             "superseded"
         } else if case.proposal.is_some() {
@@ -255,7 +264,7 @@ impl Cases {
         }
     }
 
-    pub(super) fn describe(&self, case: &ScreeningCase) -> Value {
+    pub(super) fn case_json(&self, case: &ScreeningCase) -> Value {
         let describe_decision = |(proposal, by, at): &(CaseProposal, String, String)| {
             let mut decision = json!(proposal);
             (decision["approved_by"], decision["approved_at"]) = (json!(by), json!(at));
@@ -263,7 +272,7 @@ impl Cases {
         };
         let Alert { id, name, customer, payment, hits, lists, release, opened_at, .. } = &case.alert;
         json!({
-            "id": id, "status": self.status_of(case), "outcome": case.verdict().name(),
+            "id": id, "status": self.case_status(case), "outcome": case.verdict().name(),
             "name": name, "customer": customer, "payment": payment,
             "hits": hits, "lists": lists, "release": release, "opened_at": opened_at,
             "proposal": case.proposal,

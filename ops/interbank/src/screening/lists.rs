@@ -5,8 +5,8 @@
 //! lists applied at any time, and a directory that lost or changed a file is detected. Files are written before the
 //! record that refers to them, and are never deleted.
 
-use super::{ApiError, ScreenedBank, now, storage_error};
-use crate::record_log::{Appended, RecordLog, digest};
+use super::{ApiError, ScreenedBank, now_rfc3339, storage_error};
+use crate::record_log::{AppendOutcome, RecordLog, hash_fields};
 use fen_book::{Code, Transfer};
 use fen_screening::{SanctionsList, Screener};
 use serde::{Deserialize, Serialize};
@@ -36,19 +36,19 @@ pub(super) struct ListManifest {
 
 impl ListManifest {
     /// Returns the hash of each list. These determine all results.
-    pub(super) fn hashes(&self) -> BTreeMap<String, String> {
+    pub(super) fn list_hashes(&self) -> BTreeMap<String, String> {
         self.lists.iter().map(|(name, list)| (name.clone(), list.hash.clone())).collect()
     }
 }
 
 /// A manifest and the index of its lists.
-pub(super) struct Lists {
+pub(super) struct LoadedLists {
     pub(super) manifest: ListManifest,
     pub(super) screener: Screener,
 }
 
 /// The files of the lists, and their registration in the ledger.
-pub(super) struct Registry {
+pub(super) struct ListRegistry {
     directory: PathBuf,
 }
 
@@ -65,11 +65,11 @@ fn manifest_name(hash: u128) -> String {
     format!("{hash:032x}.json")
 }
 
-fn log_of(bank: &ScreenedBank) -> RecordLog {
-    RecordLog::new(digest(&[b"screening", &bank.registry[0].get().to_be_bytes()]), 0)
+fn manifest_log(bank: &ScreenedBank) -> RecordLog {
+    RecordLog::new(hash_fields(&[b"screening", &bank.registry[0].get().to_be_bytes()]), 0)
 }
 
-impl Registry {
+impl ListRegistry {
     pub(super) fn open(directory: PathBuf) -> Result<Self, ApiError> {
         fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, &error))?;
         Ok(Self { directory })
@@ -80,47 +80,56 @@ impl Registry {
         fs::read(&path).map_err(|error| storage_error(&path, &error))
     }
 
-    fn corrupt(&self, name: &str) -> ApiError {
+    fn hash_mismatch_error(&self, name: &str) -> ApiError {
         storage_error(&self.directory.join(name), &"the content does not match the hash")
     }
 
-    fn manifest(&self, record: &Transfer) -> Result<ListManifest, ApiError> {
+    fn read_manifest(&self, record: &Transfer) -> Result<ListManifest, ApiError> {
         let name = manifest_name(record.user_data_128);
         let file = self.read(&name)?;
-        let is_intact = digest(&[&file]) == record.user_data_128;
-        serde_json::from_slice(&file).ok().filter(|_| is_intact).ok_or_else(|| self.corrupt(&name))
+        let is_intact = hash_fields(&[&file]) == record.user_data_128;
+        serde_json::from_slice(&file)
+            .ok()
+            .filter(|_| is_intact)
+            .ok_or_else(|| self.hash_mismatch_error(&name))
     }
 
     /// Reads and indexes the lists in force.
-    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<Lists, ApiError> {
-        let records = log_of(bank).read(&*bank.ledger)?;
-        let manifest = records.last().map(|record| self.manifest(record)).transpose()?.unwrap_or_default();
+    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<LoadedLists, ApiError> {
+        let records = manifest_log(bank).read(&*bank.ledger)?;
+        let manifest =
+            records.last().map(|record| self.read_manifest(record)).transpose()?.unwrap_or_default();
         let read = |Registration { hash, .. }: &Registration| {
             let list = SanctionsList::parse(&self.read(hash)?).ok();
-            list.filter(|list| list.hash == *hash).ok_or_else(|| self.corrupt(hash))
+            list.filter(|list| list.hash == *hash).ok_or_else(|| self.hash_mismatch_error(hash))
         };
         let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;
         let screener =
             Screener::new(lists).map_err(|_| ApiError::Unavailable("no list is registered".to_owned()))?;
-        Ok(Lists { manifest, screener })
+        Ok(LoadedLists { manifest, screener })
     }
 
     /// Returns every manifest, oldest first, with the ledger's record of it.
-    pub(super) fn history(&self, bank: &ScreenedBank) -> Result<Value, ApiError> {
+    pub(super) fn manifest_history(&self, bank: &ScreenedBank) -> Result<Value, ApiError> {
         let describe = |record: &Transfer| {
-            let mut entry =
-                self.manifest(record).map_or_else(|error| json!({"error": error.to_string()}), |m| json!(m));
+            let mut entry = self
+                .read_manifest(record)
+                .map_or_else(|error| json!({"error": error.to_string()}), |m| json!(m));
             entry["transfer"] = record.id.to_string().into();
             entry
         };
-        Ok(log_of(bank).read(&*bank.ledger)?.iter().map(describe).collect())
+        Ok(manifest_log(bank).read(&*bank.ledger)?.iter().map(describe).collect())
     }
 
     /// Adds or replaces the list `name`, or removes it if there is no file. If the last manifest is lost, the new one
     /// starts empty, but only where `may_restart` allows it.
-    pub(super) fn change(&self, bank: &ScreenedBank, change: &ListChange<'_>) -> Result<(), ApiError> {
-        let mut log = log_of(bank);
-        let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.manifest(record)) {
+    pub(super) fn apply_list_change(
+        &self,
+        bank: &ScreenedBank,
+        change: &ListChange<'_>,
+    ) -> Result<(), ApiError> {
+        let mut log = manifest_log(bank);
+        let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
             Some(Ok(manifest)) => manifest,
             Some(Err(error)) if !change.may_restart => {
                 return Err(ApiError::Conflict(format!(
@@ -134,18 +143,18 @@ impl Registry {
                 .map_err(|error| storage_error(&self.directory, &error))
         };
         change.caller.clone_into(&mut manifest.changed_by);
-        manifest.changed_at = now();
+        manifest.changed_at = now_rfc3339();
         if let Some(file) = change.file {
             let list = SanctionsList::parse(file).map_err(|error| ApiError::Invalid(error.to_string()))?;
             write(&list.hash, file)?;
             let registration =
-                Registration { entries: list.entries.len(), hash: list.hash, registered_at: now() };
+                Registration { entries: list.entries.len(), hash: list.hash, registered_at: now_rfc3339() };
             manifest.lists.insert(change.name.to_owned(), registration);
         } else if manifest.lists.remove(change.name).is_none() {
             return Err(ApiError::NotFound(format!("there is no list {}", change.name)));
         }
         let file = json!(manifest).to_string().into_bytes();
-        let hash = digest(&[&file]);
+        let hash = hash_fields(&[&file]);
         write(&manifest_name(hash), &file)?;
         let [debit_account_id, credit_account_id] = bank.registry;
         let account = bank.ledger.account(debit_account_id)?;
@@ -159,7 +168,7 @@ impl Registry {
             ..Transfer::default()
         };
         // After a lost response, the client's own retry conflicts with the record that it wrote.
-        let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, Appended::Done(_))
+        let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, AppendOutcome::Done(_))
             || log.read(&*bank.ledger)?.first().is_some_and(|found| found.user_data_128 == hash);
         is_registered
             .then_some(())

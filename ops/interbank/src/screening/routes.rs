@@ -2,11 +2,11 @@
 
 use super::arguments::ScreeningAction;
 use super::cases::CaseDecision;
-use super::{ApiError, ApiRequest, Screening, lock};
-use crate::record_log::customer_of;
+use super::{ApiError, ApiRequest, ScreeningService, lock_ignoring_poison};
+use crate::record_log::account_customer_number;
 use fen_book::AccountFlags;
 use fen_customers::DetailField;
-use fen_screening::{Name, PayeeMatch, score};
+use fen_screening::{PayeeMatch, PreparedName, match_score};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -33,7 +33,7 @@ struct PayeeRequest {
 }
 
 /// Checks a value that is part of a path.
-fn checked<'a>(field: &str, text: &'a str) -> Result<&'a str, String> {
+fn validate_path_segment<'a>(field: &str, text: &'a str) -> Result<&'a str, String> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     if (1..=64).contains(&text.len()) && text.bytes().all(is_allowed) {
         return Ok(text);
@@ -41,41 +41,45 @@ fn checked<'a>(field: &str, text: &'a str) -> Result<&'a str, String> {
     Err(format!("{field} must be 1 to 64 ASCII letters, digits, hyphens or underscores"))
 }
 
-impl Screening {
+impl ScreeningService {
     /// Serves a request, and returns the HTTP status and body. Returns `None` if the path is not one of screening.
-    pub fn handle(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
-        let result = match request.segments().as_slice() {
-            ["v1", "screening", route @ ..] => self.route(request, route),
+    pub fn handle_request(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
+        let result = match request.path_segments().as_slice() {
+            ["v1", "screening", route @ ..] => self.route_request(request, route),
             ["v1", "payee-verifications"] if request.method == "POST" => {
-                request.json().and_then(|body| self.verify_payee(&body))
+                request.parse_json_body().and_then(|body| self.verify_payee(&body))
             }
             _ => return None,
         };
         Some(result.map_or_else(|error| error.to_response(), |body| (200, body)))
     }
 
-    fn route(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
+    fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
         match (request.method, route) {
             ("GET", ["lists"]) => {}
-            ("GET", ["history"]) => return Ok(json!({"history": lock(&self.registry).history(&self.bank)?})),
+            ("GET", ["history"]) => {
+                return Ok(
+                    json!({"history": lock_ignoring_poison(&self.registry).manifest_history(&self.bank)?}),
+                );
+            }
             ("POST", ["lists", name]) => {
                 self.change_list(
-                    checked("the name", name).map_err(ApiError::Invalid)?,
+                    validate_path_segment("the name", name).map_err(ApiError::Invalid)?,
                     Some(request.body),
                     request.caller,
                 )?;
             }
             ("POST", ["lists", name, "remove"]) => self.change_list(name, None, request.caller)?,
-            ("POST", ["rescreen"]) => lock(&self.state).is_rescreening_requested = true,
+            ("POST", ["rescreen"]) => lock_ignoring_poison(&self.state).is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
             (_, ["cases", id, action @ ..]) => return self.serve_case(request, id, action),
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         }
-        Ok(self.status())
+        Ok(self.status_json())
     }
 
     fn list_cases(&self, request: &ApiRequest<'_>) -> Result<Value, ApiError> {
-        let wanted = request.parameter("status");
+        let wanted = request.query_parameter("status");
         if wanted.is_some_and(|status| !["open", "proposed", "closed", "superseded", "all"].contains(&status))
         {
             return Err(ApiError::Invalid(
@@ -85,66 +89,78 @@ impl Screening {
         let is_wanted = |status: &str| {
             wanted.map_or(matches!(status, "open" | "proposed"), |wanted| wanted == "all" || wanted == status)
         };
-        let (after, cases) = (request.parameter("after").unwrap_or_default(), lock(&self.cases));
+        let (after, cases) =
+            (request.query_parameter("after").unwrap_or_default(), lock_ignoring_poison(&self.cases));
         let mut found =
-            cases.all().filter(|case| case.alert.id.as_str() > after && is_wanted(cases.status_of(case)));
-        let page: Vec<Value> = found.by_ref().take(CASES_PER_PAGE).map(|case| cases.describe(case)).collect();
+            cases.all().filter(|case| case.alert.id.as_str() > after && is_wanted(cases.case_status(case)));
+        let page: Vec<Value> =
+            found.by_ref().take(CASES_PER_PAGE).map(|case| cases.case_json(case)).collect();
         let next = found.next().and(page.last()).map(|last| last["id"].clone());
         Ok(json!({"cases": page, "next": next}))
     }
 
     fn serve_case(&self, request: &ApiRequest<'_>, id: &str, action: &[&str]) -> Result<Value, ApiError> {
-        let mut cases = lock(&self.cases);
+        let mut cases = lock_ignoring_poison(&self.cases);
         match (request.method, action) {
             ("GET", []) => {}
             ("POST", ["propose"]) => {
-                let ProposeRequest { decision, reason } = request.json()?;
-                cases.propose(id, decision, &reason, request.caller)?;
+                let ProposeRequest { decision, reason } = request.parse_json_body()?;
+                cases.propose_decision(id, decision, &reason, request.caller)?;
             }
             ("POST", ["approve"]) => {
-                cases.approve(id, request.json::<ApproveRequest>()?.decision, request.caller)?;
+                cases.approve_decision(
+                    id,
+                    request.parse_json_body::<ApproveRequest>()?.decision,
+                    request.caller,
+                )?;
             }
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         }
-        Ok(cases.describe(cases.get(id)?))
+        Ok(cases.case_json(cases.get(id)?))
     }
 
     /// Compares a name with those of an account's holder. Only a close match discloses the holder's name.
     fn verify_payee(&self, request: &PayeeRequest) -> Result<Value, ApiError> {
-        let entered = Name::new(&request.name);
+        let entered = PreparedName::new(&request.name);
         if entered.is_empty() {
             return Err(ApiError::Invalid("name must contain letters or digits".to_owned()));
         }
         let account =
             (self.bank.account_of)(&request.account).map(|id| self.bank.ledger.account(id)).transpose()?;
         let account = account.flatten().filter(|account| !account.flags.contains(AccountFlags::CLOSED));
-        let details = account.map(|account| self.bank.customers.details(customer_of(account.id.get())));
+        let details = account
+            .map(|account| self.bank.customers.lookup_details(account_customer_number(account.id.get())));
         let details = details.transpose()?.flatten().unwrap_or_default();
         let names = [DetailField::OtherName, DetailField::Name].map(|field| details.get(field));
         let scores = names
             .into_iter()
             .filter(|name| !name.is_empty())
-            .map(|name| (score(&entered, &Name::new(name)), name));
-        Ok(match scores.max_by_key(|(score, _)| *score).map(|(score, name)| (PayeeMatch::of(score), name)) {
-            Some((result @ PayeeMatch::CloseMatch, name)) => json!({"result": result, "name": name}),
-            Some((result, _)) => json!({"result": result}),
-            None => json!({"result": "not_possible"}),
-        })
+            .map(|name| (match_score(&entered, &PreparedName::new(name)), name));
+        Ok(
+            match scores
+                .max_by_key(|(score, _)| *score)
+                .map(|(score, name)| (PayeeMatch::from_score(score), name))
+            {
+                Some((result @ PayeeMatch::CloseMatch, name)) => json!({"result": result, "name": name}),
+                Some((result, _)) => json!({"result": result}),
+                None => json!({"result": "not_possible"}),
+            },
+        )
     }
 }
 
 /// Returns the method, path and body of the request for a command.
-pub fn request(command: &ScreeningAction) -> Result<(&'static str, String, Vec<u8>), String> {
+pub fn build_screening_request(command: &ScreeningAction) -> Result<(&'static str, String, Vec<u8>), String> {
     let get = |route: &str| ("GET", format!("/v1/screening/{route}"), Vec::new());
     let post = |route: &str, body: Vec<u8>| ("POST", format!("/v1/screening/{route}"), body);
     let bytes = |body: Value| body.to_string().into_bytes();
     Ok(match command {
         ScreeningAction::AddList { name, file } => {
             let content = std::fs::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
-            post(&format!("lists/{}", checked("the name", name)?), content)
+            post(&format!("lists/{}", validate_path_segment("the name", name)?), content)
         }
         ScreeningAction::RemoveList { name } => {
-            post(&format!("lists/{}/remove", checked("the name", name)?), Vec::new())
+            post(&format!("lists/{}/remove", validate_path_segment("the name", name)?), Vec::new())
         }
         ScreeningAction::Lists { history } => get(if *history { "history" } else { "lists" }),
         ScreeningAction::Rescreen => post("rescreen", Vec::new()),
@@ -152,18 +168,18 @@ pub fn request(command: &ScreeningAction) -> Result<(&'static str, String, Vec<u
             let mut query = Vec::new();
             for (name, value) in [("status", status), ("after", after)] {
                 if let Some(value) = value {
-                    query.push(format!("{name}={}", checked(name, value)?));
+                    query.push(format!("{name}={}", validate_path_segment(name, value)?));
                 }
             }
             get(&format!("cases?{}", query.join("&")))
         }
-        ScreeningAction::Show { case } => get(&format!("cases/{}", checked("the case", case)?)),
+        ScreeningAction::Show { case } => get(&format!("cases/{}", validate_path_segment("the case", case)?)),
         ScreeningAction::Propose { case, decision, reason } => post(
-            &format!("cases/{}/propose", checked("the case", case)?),
+            &format!("cases/{}/propose", validate_path_segment("the case", case)?),
             bytes(json!({"decision": decision, "reason": reason})),
         ),
         ScreeningAction::Approve { case, decision } => post(
-            &format!("cases/{}/approve", checked("the case", case)?),
+            &format!("cases/{}/approve", validate_path_segment("the case", case)?),
             bytes(json!({"decision": decision})),
         ),
         ScreeningAction::VerifyPayee { account, name } => {

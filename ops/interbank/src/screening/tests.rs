@@ -1,6 +1,6 @@
 //! Tests of the screening service on an in-memory ledger. All names are fictitious.
 
-use super::{ApiRequest, DAY_SECONDS, PaymentParties, ScreenedBank, Screening, Verdict};
+use super::{ApiRequest, DAY_SECONDS, PaymentParties, ScreenedBank, ScreeningService, ScreeningVerdict};
 use crate::cipher::StateCipher;
 use fen_book::{Account, AccountId, Code, LedgerCode, Timestamp};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
@@ -9,17 +9,17 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-const WATCH: &str = "id,name\nW-1,Boris Vetrov\nW-2,Notos Shipping Ltd\n";
-const ANNA: u64 = 1_001;
-const BORIS: u64 = 1_002;
+const SAMPLE_WATCHLIST_CSV: &str = "id,name\nW-1,Boris Vetrov\nW-2,Notos Shipping Ltd\n";
+const ANNA_CUSTOMER: u64 = 1_001;
+const BORIS_CUSTOMER: u64 = 1_002;
 
-struct Fixture {
+struct ScreeningFixture {
     directory: tempfile::TempDir,
     ledger: Arc<Ledger>,
     customers: Arc<dyn CustomerFile>,
 }
 
-impl Fixture {
+impl ScreeningFixture {
     fn new() -> Self {
         let (directory, ledger) =
             (tempfile::tempdir().unwrap(), Arc::new(Ledger::in_memory(Timestamp::new(1))));
@@ -29,11 +29,16 @@ impl Fixture {
             code: Code::new(1),
             ..Account::default()
         };
-        ledger.create_accounts(&[1, 2, ANNA.into(), BORIS.into()].map(account)).unwrap();
+        ledger.create_accounts(&[1, 2, ANNA_CUSTOMER.into(), BORIS_CUSTOMER.into()].map(account)).unwrap();
         let customers: Arc<dyn CustomerFile> =
             Arc::new(CustomerStore::new(directory.path().join("customers"), 0));
         let named = |name| CustomerDetails::default().with(DetailField::Name, name);
-        customers.change(vec![(ANNA, named("Anna Lindqvist")), (BORIS, named("Boris Wetrow"))]).unwrap();
+        customers
+            .upsert_customers(vec![
+                (ANNA_CUSTOMER, named("Anna Lindqvist")),
+                (BORIS_CUSTOMER, named("Boris Wetrow")),
+            ])
+            .unwrap();
         Self { directory, ledger, customers }
     }
 
@@ -41,7 +46,7 @@ impl Fixture {
         self.directory.path().join("screening").join(name)
     }
 
-    fn try_start(&self, config: &str) -> Result<Screening, super::ApiError> {
+    fn try_start(&self, config: &str) -> Result<ScreeningService, super::ApiError> {
         let bank = ScreenedBank {
             ledger: self.ledger.clone(),
             customers: self.customers.clone(),
@@ -49,82 +54,97 @@ impl Fixture {
             account_of: Box::new(|text| text.parse().ok()),
         };
         let cipher = Arc::new(StateCipher::open(self.directory.path(), None, true).unwrap());
-        Screening::open(&toml::from_str(config).unwrap(), &self.path(""), cipher, bank)
+        ScreeningService::open(&toml::from_str(config).unwrap(), &self.path(""), cipher, bank)
     }
 
-    fn start(&self, config: &str) -> Screening {
+    fn start(&self, config: &str) -> ScreeningService {
         self.try_start(config).unwrap()
     }
 
-    fn start_with_list(&self, config: &str) -> Screening {
+    fn start_with_list(&self, config: &str) -> ScreeningService {
         let screening = self.start(config);
-        assert_eq!(post(&screening, "ann", "lists/watch", WATCH).0, 200);
+        assert_eq!(send_post(&screening, "ann", "lists/watch", SAMPLE_WATCHLIST_CSV).0, 200);
         screening
     }
 }
 
-fn call(screening: &Screening, method: &str, caller: &str, path: &str, body: &str) -> (u16, Value) {
-    screening.handle(&ApiRequest { method, path, body: body.as_bytes(), caller }).unwrap()
+fn send_request(
+    screening: &ScreeningService,
+    method: &str,
+    caller: &str,
+    path: &str,
+    body: &str,
+) -> (u16, Value) {
+    screening.handle_request(&ApiRequest { method, path, body: body.as_bytes(), caller }).unwrap()
 }
 
-fn post(screening: &Screening, caller: &str, route: &str, body: &str) -> (u16, Value) {
-    call(screening, "POST", caller, &format!("/v1/screening/{route}"), body)
+fn send_post(screening: &ScreeningService, caller: &str, route: &str, body: &str) -> (u16, Value) {
+    send_request(screening, "POST", caller, &format!("/v1/screening/{route}"), body)
 }
 
-fn get(screening: &Screening, route: &str) -> Value {
-    call(screening, "GET", "ann", &format!("/v1/screening/{route}"), "").1
+fn send_get(screening: &ScreeningService, route: &str) -> Value {
+    send_request(screening, "GET", "ann", &format!("/v1/screening/{route}"), "").1
 }
 
-fn parties<'a>(customer: u64, names: &'a [&'a str]) -> PaymentParties<'a> {
+fn sample_parties<'a>(customer: u64, names: &'a [&'a str]) -> PaymentParties<'a> {
     let account = Some(AccountId::new(customer.into()));
     PaymentParties { payment: "P-1", names, account, counterparty: "DE01", screen_names: true }
 }
 
-fn outcome(screening: &Screening, parties: &PaymentParties<'_>) -> &'static str {
-    screening.check(parties).unwrap().name()
+fn verdict_name(screening: &ScreeningService, parties: &PaymentParties<'_>) -> &'static str {
+    screening.screen_payment(parties).unwrap().name()
 }
 
-fn case_of(screening: &Screening, parties: &PaymentParties<'_>) -> String {
-    let (Verdict::Review { case } | Verdict::Block { case }) = screening.check(parties).unwrap() else {
+fn screen_for_case_id(screening: &ScreeningService, parties: &PaymentParties<'_>) -> String {
+    let (ScreeningVerdict::Review { case } | ScreeningVerdict::Block { case }) =
+        screening.screen_payment(parties).unwrap()
+    else {
         panic!("no case")
     };
     case
 }
 
-fn decide(screening: &Screening, case: &str, decision: &str) {
+fn propose_and_approve(screening: &ScreeningService, case: &str, decision: &str) {
     let proposal = json!({"decision": decision, "reason": "Checked the date of birth"}).to_string();
-    assert_eq!(post(screening, "ann", &format!("cases/{case}/propose"), &proposal).0, 200);
+    assert_eq!(send_post(screening, "ann", &format!("cases/{case}/propose"), &proposal).0, 200);
     assert_eq!(
-        post(screening, "ben", &format!("cases/{case}/approve"), &json!({"decision": decision}).to_string())
-            .0,
+        send_post(
+            screening,
+            "ben",
+            &format!("cases/{case}/approve"),
+            &json!({"decision": decision}).to_string()
+        )
+        .0,
         200
     );
 }
 
-fn in_days(days: i64) -> jiff::Timestamp {
+fn days_from_now(days: i64) -> jiff::Timestamp {
     jiff::Timestamp::from_second(jiff::Timestamp::now().as_second() + days * DAY_SECONDS).unwrap()
 }
 
 #[test]
 fn nothing_is_clear_without_valid_lists() {
-    let (fixture, payment) = (Fixture::new(), parties(ANNA, &["Anna Lindqvist", "Jonas Berg"]));
-    assert_eq!(outcome(&fixture.start(""), &payment), "no_list");
+    let (fixture, payment) =
+        (ScreeningFixture::new(), sample_parties(ANNA_CUSTOMER, &["Anna Lindqvist", "Jonas Berg"]));
+    assert_eq!(verdict_name(&fixture.start(""), &payment), "no_list");
     let screening = fixture.start_with_list("list_age_days_max = 3");
-    assert_eq!(post(&screening, "ann", "lists/watch", "<sdnList>").0, 422);
-    assert_eq!(outcome(&screening, &payment), "clear");
-    assert_eq!(screening.check_at(&payment, in_days(4)).unwrap(), Verdict::NoList);
-    assert_eq!(outcome(&fixture.start("required_lists = [\"watch\", \"un\"]"), &payment), "no_list");
+    assert_eq!(send_post(&screening, "ann", "lists/watch", "<sdnList>").0, 422);
+    assert_eq!(verdict_name(&screening, &payment), "clear");
+    assert_eq!(screening.screen_payment_at(&payment, days_from_now(4)).unwrap(), ScreeningVerdict::NoList);
+    assert_eq!(verdict_name(&fixture.start("required_lists = [\"watch\", \"un\"]"), &payment), "no_list");
 
-    let file = fixture.path("lists").join(screening.status()["lists"]["watch"]["hash"].as_str().unwrap());
+    let file =
+        fixture.path("lists").join(screening.status_json()["lists"]["watch"]["hash"].as_str().unwrap());
     std::fs::write(&file, "id,name\nW-2,Notos Shipping Ltd\n").unwrap();
     let screening = fixture.start("");
-    assert_eq!(outcome(&screening, &payment), "no_list");
-    std::fs::write(&file, WATCH).unwrap();
-    screening.tick().unwrap();
-    assert_eq!(outcome(&screening, &payment), "clear");
-    assert_eq!(post(&screening, "ben", "lists/watch/remove", "").0, 200);
-    assert_eq!(outcome(&screening, &payment), "no_list");
-    let history = &get(&screening, "history")["history"];
+    assert_eq!(verdict_name(&screening, &payment), "no_list");
+    std::fs::write(&file, SAMPLE_WATCHLIST_CSV).unwrap();
+    screening.rescreen_if_due().unwrap();
+    assert_eq!(verdict_name(&screening, &payment), "clear");
+    assert_eq!(send_post(&screening, "ben", "lists/watch/remove", "").0, 200);
+    assert_eq!(verdict_name(&screening, &payment), "no_list");
+    let history = &send_get(&screening, "history")["history"];
     assert_eq!(
         (&history[0]["lists"]["watch"]["entries"], &history[1]["changed_by"]),
         (&json!(2), &json!("ben"))
@@ -133,19 +153,20 @@ fn nothing_is_clear_without_valid_lists() {
 
 #[test]
 fn lost_lists_are_replaced_only_if_the_configuration_names_them() {
-    let fixture = Fixture::new();
+    let fixture = ScreeningFixture::new();
     fixture.start_with_list("");
     std::fs::remove_dir_all(fixture.path("lists")).unwrap();
-    assert_eq!(post(&fixture.start(""), "ann", "lists/other", WATCH).0, 409);
+    assert_eq!(send_post(&fixture.start(""), "ann", "lists/other", SAMPLE_WATCHLIST_CSV).0, 409);
     let screening = fixture.start_with_list("required_lists = [\"watch\"]");
-    assert_eq!(outcome(&screening, &parties(ANNA, &["VETROV, Boris"])), "block");
+    assert_eq!(verdict_name(&screening, &sample_parties(ANNA_CUSTOMER, &["VETROV, Boris"])), "block");
 }
 
 #[test]
 fn second_person_closes_a_review() {
-    let (fixture, payment) = (Fixture::new(), parties(ANNA, &["Anna Lindqvist", "Boris Vetroff"]));
+    let (fixture, payment) =
+        (ScreeningFixture::new(), sample_parties(ANNA_CUSTOMER, &["Anna Lindqvist", "Boris Vetroff"]));
     let screening = fixture.start_with_list("");
-    let case = case_of(&screening, &payment);
+    let case = screen_for_case_id(&screening, &payment);
     for (caller, action, body, status, expected) in [
         ("ben", "approve", json!({"decision": "clear"}), 409, "review"),
         ("ann", "propose", json!({"decision": "clear", "reason": " "}), 422, "review"),
@@ -158,78 +179,92 @@ fn second_person_closes_a_review() {
         // Each step is served after a restart.
         let screening = fixture.start("");
         assert_eq!(
-            post(&screening, caller, &format!("cases/{case}/{action}"), &body.to_string()).0,
+            send_post(&screening, caller, &format!("cases/{case}/{action}"), &body.to_string()).0,
             status,
             "{body}"
         );
-        assert_eq!(outcome(&screening, &payment), expected, "{caller} {action} {body}");
+        assert_eq!(verdict_name(&screening, &payment), expected, "{caller} {action} {body}");
     }
     let screening = fixture.start("");
-    let shown = get(&screening, &format!("cases/{case}"));
+    let shown = send_get(&screening, &format!("cases/{case}"));
     assert_eq!(
         (&shown["hits"][0]["entry"], &shown["decisions"][0]["approved_by"]),
         (&json!("W-1"), &json!("ben"))
     );
-    assert_eq!(shown["lists"]["watch"], screening.status()["lists"]["watch"]["hash"]);
-    assert_eq!(outcome(&screening, &PaymentParties { payment: "P-2", ..payment }), "clear");
-    assert_eq!(outcome(&screening, &PaymentParties { counterparty: "DE02", ..payment }), "review");
-    assert_eq!(get(&screening, "cases")["cases"].as_array().unwrap().len(), 1);
-    decide(&screening, &case, "block");
-    assert_eq!(outcome(&screening, &payment), "block");
+    assert_eq!(shown["lists"]["watch"], screening.status_json()["lists"]["watch"]["hash"]);
+    assert_eq!(verdict_name(&screening, &PaymentParties { payment: "P-2", ..payment }), "clear");
+    assert_eq!(verdict_name(&screening, &PaymentParties { counterparty: "DE02", ..payment }), "review");
+    assert_eq!(send_get(&screening, "cases")["cases"].as_array().unwrap().len(), 1);
+    propose_and_approve(&screening, &case, "block");
+    assert_eq!(verdict_name(&screening, &payment), "block");
 }
 
 #[test]
 fn new_list_rescreens_customers() {
-    let fixture = Fixture::new();
+    let fixture = ScreeningFixture::new();
     let screening = fixture.start_with_list("");
-    let instant =
-        |customer| PaymentParties { screen_names: false, ..parties(customer, &["Notos Shipping Ltd"]) };
+    let instant = |customer| PaymentParties {
+        screen_names: false,
+        ..sample_parties(customer, &["Notos Shipping Ltd"])
+    };
     // Until the customer has been screened, the payment's names are.
-    assert_eq!(outcome(&screening, &instant(ANNA)), "block");
-    screening.tick().unwrap();
+    assert_eq!(verdict_name(&screening, &instant(ANNA_CUSTOMER)), "block");
+    screening.rescreen_if_due().unwrap();
     assert_eq!(
-        [ANNA, BORIS, 1_003].map(|customer| outcome(&screening, &instant(customer))),
+        [ANNA_CUSTOMER, BORIS_CUSTOMER, 1_003].map(|customer| verdict_name(&screening, &instant(customer))),
         ["clear", "review", "block"]
     );
-    decide(&screening, &case_of(&screening, &instant(BORIS)), "clear");
-    assert_eq!(outcome(&screening, &parties(BORIS, &["WETROW, Boris", "Jonas Berg"])), "clear");
-    assert_eq!(outcome(&screening, &parties(BORIS, &["WETROW, Boris", "Boris Wetrow"])), "review");
+    propose_and_approve(&screening, &screen_for_case_id(&screening, &instant(BORIS_CUSTOMER)), "clear");
+    assert_eq!(
+        verdict_name(&screening, &sample_parties(BORIS_CUSTOMER, &["WETROW, Boris", "Jonas Berg"])),
+        "clear"
+    );
+    assert_eq!(
+        verdict_name(&screening, &sample_parties(BORIS_CUSTOMER, &["WETROW, Boris", "Boris Wetrow"])),
+        "review"
+    );
 
-    post(&screening, "ann", "lists/watch", &format!("{WATCH}W-3,Anna Lindqvist\n"));
-    screening.tick().unwrap();
-    assert_eq!([ANNA, BORIS].map(|customer| outcome(&screening, &instant(customer))), ["block", "clear"]);
-    assert_eq!(outcome(&fixture.start(""), &parties(ANNA, &["Jonas Berg"])), "block");
+    send_post(&screening, "ann", "lists/watch", &format!("{SAMPLE_WATCHLIST_CSV}W-3,Anna Lindqvist\n"));
+    screening.rescreen_if_due().unwrap();
+    assert_eq!(
+        [ANNA_CUSTOMER, BORIS_CUSTOMER].map(|customer| verdict_name(&screening, &instant(customer))),
+        ["block", "clear"]
+    );
+    assert_eq!(verdict_name(&fixture.start(""), &sample_parties(ANNA_CUSTOMER, &["Jonas Berg"])), "block");
 
     // A change of name is found by the next daily rescreening.
-    let case = case_of(&screening, &instant(ANNA));
+    let case = screen_for_case_id(&screening, &instant(ANNA_CUSTOMER));
     fixture
         .customers
-        .change(vec![(ANNA, CustomerDetails::default().with(DetailField::Name, "Anna Berg"))])
+        .upsert_customers(vec![(
+            ANNA_CUSTOMER,
+            CustomerDetails::default().with(DetailField::Name, "Anna Berg"),
+        )])
         .unwrap();
-    screening.tick_at(in_days(1)).unwrap();
-    assert_eq!(outcome(&screening, &instant(ANNA)), "clear");
-    assert_eq!(get(&screening, &format!("cases/{case}"))["status"], "superseded");
+    screening.rescreen_if_due_at(days_from_now(1)).unwrap();
+    assert_eq!(verdict_name(&screening, &instant(ANNA_CUSTOMER)), "clear");
+    assert_eq!(send_get(&screening, &format!("cases/{case}"))["status"], "superseded");
 }
 
 #[test]
 fn torn_event_is_dropped_and_corrupt_event_is_an_error() {
-    let (fixture, payment) = (Fixture::new(), parties(ANNA, &["Boris Vetroff"]));
+    let (fixture, payment) = (ScreeningFixture::new(), sample_parties(ANNA_CUSTOMER, &["Boris Vetroff"]));
     let screening = fixture.start_with_list("");
-    let case = case_of(&screening, &payment);
-    decide(&screening, &case, "clear");
+    let case = screen_for_case_id(&screening, &payment);
+    propose_and_approve(&screening, &case, "clear");
     let events = std::fs::read_to_string(fixture.path("cases")).unwrap();
     std::fs::write(fixture.path("cases"), &events[..events.len() - 5]).unwrap();
     let screening = fixture.start("");
-    assert_eq!(outcome(&screening, &payment), "review");
-    decide(&screening, &case, "block");
-    assert_eq!(outcome(&fixture.start(""), &payment), "block");
+    assert_eq!(verdict_name(&screening, &payment), "review");
+    propose_and_approve(&screening, &case, "block");
+    assert_eq!(verdict_name(&fixture.start(""), &payment), "block");
     std::fs::write(fixture.path("cases"), format!("AAAA{}", &events[4..])).unwrap();
     assert!(fixture.try_start("").is_err());
 }
 
 #[test]
 fn only_a_close_match_discloses_the_payee() {
-    let fixture = Fixture::new();
+    let fixture = ScreeningFixture::new();
     let screening = fixture.start("");
     for (account, name, expected) in [
         ("1001", "LINDQVIST, Anna", json!({"result": "match"})),
@@ -239,6 +274,9 @@ fn only_a_close_match_discloses_the_payee() {
         ("77", "Anna Lindqvist", json!({"result": "not_possible"})),
     ] {
         let body = json!({"account": account, "name": name}).to_string();
-        assert_eq!(call(&screening, "POST", "ann", "/v1/payee-verifications", &body), (200, expected));
+        assert_eq!(
+            send_request(&screening, "POST", "ann", "/v1/payee-verifications", &body),
+            (200, expected)
+        );
     }
 }

@@ -14,7 +14,7 @@ use std::os::unix::fs::FileExt as _;
 
 const MAGIC: &[u8; 4] = b"FENJ";
 const HEADER_BYTES: usize = 20;
-const DELETED: u32 = u32::MAX;
+const TOMBSTONE_LENGTH: u32 = u32::MAX;
 /// The number of bytes that are read at once in the search for a valid frame.
 const SCAN_BYTES: usize = 1 << 20;
 
@@ -43,29 +43,29 @@ impl ValueLocation {
     }
 
     pub(super) fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
-        let position = u64::from_le_bytes(take(&mut bytes)?);
-        let length = u32::from_le_bytes(take(&mut bytes)?);
-        Some(Self { position, length, crc: u32::from_le_bytes(take(&mut bytes)?) })
+        let position = u64::from_le_bytes(take_bytes(&mut bytes)?);
+        let length = u32::from_le_bytes(take_bytes(&mut bytes)?);
+        Some(Self { position, length, crc: u32::from_le_bytes(take_bytes(&mut bytes)?) })
     }
 
     /// Reads the value and verifies its checksum.
     pub(super) fn read(self, segment: &JournalSegment) -> io::Result<Vec<u8>> {
         let mut value = vec![0; self.length as usize];
         segment.file.read_exact_at(&mut value, self.position - segment.start)?;
-        if crc32c::crc32c(&value) == self.crc { Ok(value) } else { Err(corrupt(self.position)) }
+        if crc32c::crc32c(&value) == self.crc { Ok(value) } else { Err(corrupt_journal_error(self.position)) }
     }
 }
 
 /// A key with the place of its new value, or with `None` if it was deleted.
 pub(super) type KeyChange = (Vec<u8>, Option<ValueLocation>);
 
-fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
+fn take_bytes<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     let (first, rest) = bytes.split_first_chunk()?;
     *bytes = rest;
     Some(*first)
 }
 
-pub(super) fn corrupt(position: u64) -> io::Error {
+pub(super) fn corrupt_journal_error(position: u64) -> io::Error {
     let message = format!("the journal is corrupt at byte {position}; restore it from a backup");
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
@@ -73,7 +73,8 @@ pub(super) fn corrupt(position: u64) -> io::Error {
 /// Appends an entry to the entries of a frame.
 pub(super) fn encode(entries: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) -> io::Result<()> {
     let key_length = u16::try_from(key.len()).map_err(io::Error::other)?;
-    let length = value.map_or(Ok(DELETED), |value| u32::try_from(value.len())).map_err(io::Error::other)?;
+    let length =
+        value.map_or(Ok(TOMBSTONE_LENGTH), |value| u32::try_from(value.len())).map_err(io::Error::other)?;
     entries.extend(key_length.to_le_bytes());
     entries.extend(length.to_le_bytes());
     entries.extend_from_slice(key);
@@ -85,11 +86,11 @@ pub(super) fn encode(entries: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) ->
 fn decode(entries: &[u8], position: u64) -> Option<Vec<KeyChange>> {
     let (mut rest, mut changes) = (entries, Vec::new());
     while !rest.is_empty() {
-        let key_length = u16::from_le_bytes(take(&mut rest)?);
-        let length = u32::from_le_bytes(take(&mut rest)?);
+        let key_length = u16::from_le_bytes(take_bytes(&mut rest)?);
+        let length = u32::from_le_bytes(take_bytes(&mut rest)?);
         let key = rest.split_off(..usize::from(key_length))?;
         let position = position + (HEADER_BYTES + entries.len() - rest.len()) as u64;
-        let location = if length == DELETED {
+        let location = if length == TOMBSTONE_LENGTH {
             None
         } else {
             Some(ValueLocation { position, length, crc: crc32c::crc32c(rest.split_off(..length as usize)?) })
@@ -106,7 +107,7 @@ pub(super) fn append(segment: &JournalSegment, end: &mut u64, entries: &[u8]) ->
     let frame = [&MAGIC[..], &end.to_le_bytes(), &length.to_le_bytes(), &crc.to_le_bytes(), entries].concat();
     segment.file.write_all_at(&frame, *end - segment.start)?;
     segment.file.sync_data()?;
-    let changes = decode(entries, *end).ok_or_else(|| corrupt(*end))?;
+    let changes = decode(entries, *end).ok_or_else(|| corrupt_journal_error(*end))?;
     *end += frame.len() as u64;
     Ok(changes)
 }
@@ -119,10 +120,10 @@ fn read_frame(segment: &JournalSegment, position: u64, size: u64) -> io::Result<
     }
     segment.file.read_exact_at(&mut header, position - segment.start)?;
     let mut rest = &header[..];
-    if take(&mut rest) != Some(*MAGIC) || take(&mut rest) != Some(position.to_le_bytes()) {
+    if take_bytes(&mut rest) != Some(*MAGIC) || take_bytes(&mut rest) != Some(position.to_le_bytes()) {
         return Ok(None);
     }
-    let mut number = || take(&mut rest).map_or(0, u32::from_le_bytes);
+    let mut number = || take_bytes(&mut rest).map_or(0, u32::from_le_bytes);
     let (length, crc) = (number(), number());
     if start + u64::from(length) > size {
         return Ok(None);
@@ -147,10 +148,14 @@ fn has_frame_after(segment: &JournalSegment, position: u64, size: u64) -> io::Re
 }
 
 /// Visits a segment's valid frames from `position`, and returns the position after them.
-pub(super) fn scan(segment: &JournalSegment, mut position: u64, visit: FrameVisitor<'_>) -> io::Result<u64> {
+pub(super) fn scan_valid_frames(
+    segment: &JournalSegment,
+    mut position: u64,
+    visit: FrameVisitor<'_>,
+) -> io::Result<u64> {
     let size = segment.start + segment.file.metadata()?.len();
     while let Some(entries) = read_frame(segment, position, size)? {
-        visit(decode(&entries, position).ok_or_else(|| corrupt(position))?)?;
+        visit(decode(&entries, position).ok_or_else(|| corrupt_journal_error(position))?)?;
         position += (HEADER_BYTES + entries.len()) as u64;
     }
     Ok(position)
@@ -160,7 +165,7 @@ pub(super) fn scan(segment: &JournalSegment, mut position: u64, visit: FrameVisi
 pub(super) fn cut_torn_frame(segment: &JournalSegment, end: u64) -> io::Result<()> {
     let size = segment.start + segment.file.metadata()?.len();
     if end > size || has_frame_after(segment, end, size)? {
-        return Err(corrupt(end.min(size)));
+        return Err(corrupt_journal_error(end.min(size)));
     }
     segment.file.set_len(end - segment.start)?;
     // The last frame may have been written but not flushed before a kill.

@@ -3,8 +3,8 @@
 //!
 //! **Invariant.** The segments are contiguous, and only the last one is written.
 
-use super::journal::{self, FrameVisitor, JournalSegment, ValueLocation, corrupt};
-use super::{locked, open_file};
+use super::journal::{self, FrameVisitor, JournalSegment, ValueLocation, corrupt_journal_error};
+use super::{lock_ignoring_poison, open_file};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -23,12 +23,12 @@ pub(super) struct JournalSegments {
     last: Mutex<Arc<JournalSegment>>,
 }
 
-fn path_of(directory: &Path, start: u64, created_ms: i64) -> PathBuf {
+fn segment_path(directory: &Path, start: u64, created_ms: i64) -> PathBuf {
     directory.join(format!("{start:020}-{created_ms}"))
 }
 
 fn open_for_writing(directory: &Path, start: u64, created_ms: i64) -> io::Result<Arc<JournalSegment>> {
-    let file = open_file(&path_of(directory, start, created_ms))?;
+    let file = open_file(&segment_path(directory, start, created_ms))?;
     File::open(directory)?.sync_all()?;
     Ok(Arc::new(JournalSegment { file, start, created_ms }))
 }
@@ -44,9 +44,10 @@ impl JournalSegments {
             segments.extend(entry?.file_name().to_str().and_then(parse));
         }
         for ((start, created_ms), next) in segments.iter().zip(segments.keys().skip(1)) {
-            let end = start.saturating_add(fs::metadata(path_of(&directory, *start, *created_ms))?.len());
+            let end =
+                start.saturating_add(fs::metadata(segment_path(&directory, *start, *created_ms))?.len());
             if end != *next {
-                return Err(corrupt(end));
+                return Err(corrupt_journal_error(end));
             }
         }
         let (start, created_ms) = segments.pop_last().unwrap_or((0, now_ms));
@@ -55,56 +56,56 @@ impl JournalSegments {
         Ok(Self { directory, created_ms: Mutex::new(segments), last })
     }
 
-    fn containing(&self, position: u64) -> io::Result<Arc<JournalSegment>> {
-        let last = locked(&self.last).clone();
+    fn segment_containing(&self, position: u64) -> io::Result<Arc<JournalSegment>> {
+        let last = lock_ignoring_poison(&self.last).clone();
         if position >= last.start {
             return Ok(last);
         }
-        let segments = locked(&self.created_ms);
+        let segments = lock_ignoring_poison(&self.created_ms);
         let (&start, &created_ms) =
-            segments.range(..=position).next_back().ok_or_else(|| corrupt(position))?;
-        let file = File::open(path_of(&self.directory, start, created_ms))?;
+            segments.range(..=position).next_back().ok_or_else(|| corrupt_journal_error(position))?;
+        let file = File::open(segment_path(&self.directory, start, created_ms))?;
         Ok(Arc::new(JournalSegment { file, start, created_ms }))
     }
 
     pub(super) fn read(&self, location: ValueLocation) -> io::Result<Vec<u8>> {
-        location.read(&*self.containing(location.position)?)
+        location.read(&*self.segment_containing(location.position)?)
     }
 
     /// Returns the segment for a frame at `end`, which is a new one if the last is full or old.
-    pub(super) fn writable(&self, end: u64, now_ms: i64) -> io::Result<Arc<JournalSegment>> {
-        let last = locked(&self.last).clone();
+    pub(super) fn writable_segment(&self, end: u64, now_ms: i64) -> io::Result<Arc<JournalSegment>> {
+        let last = lock_ignoring_poison(&self.last).clone();
         let (bytes, age_ms) = (end - last.start, now_ms.saturating_sub(last.created_ms));
         if bytes == 0 || (bytes < SEGMENT_BYTES_MAX && age_ms < SEGMENT_MS_MAX) {
             return Ok(last);
         }
         let next = open_for_writing(&self.directory, end, now_ms)?;
-        locked(&self.created_ms).insert(end, now_ms);
-        *locked(&self.last) = next.clone();
+        lock_ignoring_poison(&self.created_ms).insert(end, now_ms);
+        *lock_ignoring_poison(&self.last) = next.clone();
         Ok(next)
     }
 
     /// Visits all frames from `position`, cuts off a torn last frame, and returns the end.
     pub(super) fn replay(&self, position: u64, visit: FrameVisitor<'_>) -> io::Result<u64> {
-        let starts: Vec<u64> = locked(&self.created_ms).keys().copied().collect();
+        let starts: Vec<u64> = lock_ignoring_poison(&self.created_ms).keys().copied().collect();
         for (&start, &next) in starts.iter().zip(&starts[1..]).filter(|(_, next)| **next > position) {
-            self.scan(position.max(start), next, visit)?;
+            self.scan_range(position.max(start), next, visit)?;
         }
-        let last = locked(&self.last).clone();
-        let end = journal::scan(&last, position.max(last.start), visit)?;
+        let last = lock_ignoring_poison(&self.last).clone();
+        let end = journal::scan_valid_frames(&last, position.max(last.start), visit)?;
         journal::cut_torn_frame(&last, end)?;
         Ok(end)
     }
 
     /// Visits the frames from `position` to `end`, at which their segment ends.
-    fn scan(&self, position: u64, end: u64, visit: FrameVisitor<'_>) -> io::Result<()> {
-        let reached = journal::scan(&*self.containing(position)?, position, visit)?;
-        if reached == end { Ok(()) } else { Err(corrupt(reached)) }
+    fn scan_range(&self, position: u64, end: u64, visit: FrameVisitor<'_>) -> io::Result<()> {
+        let reached = journal::scan_valid_frames(&*self.segment_containing(position)?, position, visit)?;
+        if reached == end { Ok(()) } else { Err(corrupt_journal_error(reached)) }
     }
 
     /// Returns the end of the leading segments that were complete at `before_ms`, if there are any.
     pub(super) fn expired_end(&self, before_ms: i64) -> Option<u64> {
-        let segments = locked(&self.created_ms);
+        let segments = lock_ignoring_poison(&self.created_ms);
         let successors = segments.iter().skip(1).take_while(|(_, created_ms)| **created_ms <= before_ms);
         successors.last().map(|(start, _)| *start)
     }
@@ -116,14 +117,14 @@ impl JournalSegments {
         finish: &dyn Fn() -> io::Result<()>,
     ) -> io::Result<u64> {
         let first_two: Vec<_> =
-            locked(&self.created_ms).iter().take(2).map(|(start, ms)| (*start, *ms)).collect();
+            lock_ignoring_poison(&self.created_ms).iter().take(2).map(|(start, ms)| (*start, *ms)).collect();
         let [(start, created_ms), (next, _)] = first_two[..] else {
             return Err(io::Error::other("the last segment cannot be deleted"));
         };
-        self.scan(start, next, visit)?;
+        self.scan_range(start, next, visit)?;
         finish()?;
-        fs::remove_file(path_of(&self.directory, start, created_ms))?;
-        locked(&self.created_ms).remove(&start);
+        fs::remove_file(segment_path(&self.directory, start, created_ms))?;
+        lock_ignoring_poison(&self.created_ms).remove(&start);
         File::open(&self.directory)?.sync_all()?;
         Ok(next)
     }

@@ -54,7 +54,7 @@ impl DirectoryTransport {
                     sender.delivery_failed(&format!("{}: {error}", outbox.display()));
                     thread::sleep(RETRY_DELAY);
                 }
-                sender.delivered(&message);
+                sender.mark_delivered(&message);
             }
         })?;
         thread::Builder::new().spawn(move || {
@@ -109,7 +109,7 @@ async fn read_inbox(inbox: &Path, engine: &Arc<PaymentEngine>) -> io::Result<usi
             }
         }
         for (commit, path) in commits {
-            commit.durable().await.map_err(io::Error::other)?;
+            commit.wait_until_durable().await.map_err(io::Error::other)?;
             fs::remove_file(path)?;
         }
     }

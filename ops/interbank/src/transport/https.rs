@@ -44,7 +44,7 @@ impl HttpsTransport {
         let url = url.parse().ok().filter(|url: &Uri| url.scheme_str() == Some("https"));
         let url = url.ok_or_else(|| InterbankError::invalid("transport.url", "expected an https URL"))?;
         let client = HttpClient::new(Some(ca), Some(identity))?;
-        Ok(Self { url, client, listen, acceptor: http::acceptor(identity, Some(ca))? })
+        Ok(Self { url, client, listen, acceptor: http::build_tls_acceptor(identity, Some(ca))? })
     }
 
     pub(super) async fn start(
@@ -67,7 +67,7 @@ impl HttpsTransport {
                         tokio::time::sleep(delay).await;
                         delay = RETRY_DELAY_MAX.min(delay * 2);
                     }
-                    engine.delivered(&message);
+                    engine.mark_delivered(&message);
                     drop(permit);
                 });
             }
@@ -97,7 +97,7 @@ async fn receive(engine: Arc<PaymentEngine>, mut body: Body) -> StatusCode {
         // The rest of an oversized message is read and dropped, so that the sender gets the response.
         bytes.extend(frame.data_ref().into_iter().flatten().take(bytes_max - bytes.len()));
     }
-    match engine.receive(bytes.into()).await.durable().await {
+    match engine.receive(bytes.into()).await.wait_until_durable().await {
         Ok(()) => StatusCode::ACCEPTED,
         Err(_) => StatusCode::SERVICE_UNAVAILABLE,
     }

@@ -45,7 +45,7 @@ fn io_error(path: &Path, error: &dyn Display) -> ExitError {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    match convert(&arguments.file, &arguments.out) {
+    match convert_to_csv(&arguments.file, &arguments.out) {
         Ok(rows) => {
             println!("{}: {rows} rows", arguments.out.display());
             ExitCode::SUCCESS
@@ -57,7 +57,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn convert(from: &Path, to: &Path) -> Result<u64, ExitError> {
+fn convert_to_csv(from: &Path, to: &Path) -> Result<u64, ExitError> {
     let temp = to.with_extension("part");
     let file = File::open(from).map_err(|error| io_error(from, &error))?;
     let reader = SerializedFileReader::new(file).map_err(|error| io_error(from, &error))?;
@@ -72,7 +72,7 @@ fn convert(from: &Path, to: &Path) -> Result<u64, ExitError> {
     for row in reader.get_row_iter(None).map_err(|error| io_error(from, &error))? {
         let row = row.map_err(|error| io_error(from, &error))?;
         rows += 1;
-        let cells = cells(&row)
+        let cells = format_row_cells(&row)
             .map_err(|reason| ExitError(1, format!("{}: row {rows}: {reason}", from.display())))?;
         write_line(&mut out, cells.into_iter()).map_err(write_error)?;
     }
@@ -81,14 +81,14 @@ fn convert(from: &Path, to: &Path) -> Result<u64, ExitError> {
     Ok(rows)
 }
 
-fn cells(row: &Row) -> Result<Vec<String>, String> {
+fn format_row_cells(row: &Row) -> Result<Vec<String>, String> {
     row.get_column_iter()
-        .map(|(name, field)| cell(field).map_err(|reason| format!("'{name}' {reason}")))
+        .map(|(name, field)| format_cell(field).map_err(|reason| format!("'{name}' {reason}")))
         .collect()
 }
 
 /// Converts a value to text, if it has an exact representation.
-fn cell(field: &Field) -> Result<String, &'static str> {
+fn format_cell(field: &Field) -> Result<String, &'static str> {
     Ok(match field {
         Field::Null => String::new(),
         Field::Str(text) => text.clone(),
@@ -177,17 +177,17 @@ mod tests {
         fs::create_dir_all(&directory).expect("a folder");
         let (from, to) = (directory.join("items.parquet"), directory.join("items.csv"));
         write(&from, None);
-        assert_eq!(convert(&from, &to).expect("converted"), 2);
+        assert_eq!(convert_to_csv(&from, &to).expect("converted"), 2);
         let text = fs::read_to_string(&to).expect("written");
         assert_eq!(
             text,
             "\"id\",\"amount\",\"on\"\n\"A \"\"1\"\"\",\"10.50\",\"2026-03-02\"\n\"B\",\"0.07\",\"\"\n"
         );
         write(&from, Some(0.05));
-        let ExitError(code, message) = convert(&from, &to).expect_err("floats are rejected");
+        let ExitError(code, message) = convert_to_csv(&from, &to).expect_err("floats are rejected");
         assert!(code == 1 && message.contains("'rate' is a floating-point"), "{message}");
         fs::write(&from, b"no table").expect("written");
-        assert_eq!(convert(&from, &to).expect_err("no Parquet").0, 3);
+        assert_eq!(convert_to_csv(&from, &to).expect_err("no Parquet").0, 3);
         fs::remove_dir_all(&directory).expect("removed");
     }
 }

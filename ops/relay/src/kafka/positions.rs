@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// Timeout for metadata requests, after which a missing broker or topic is reported.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(4);
 /// The key of every record, so that topic compaction retains the last one.
-pub(super) const KEY: &str = "position";
+pub(super) const POSITION_RECORD_KEY: &str = "position";
 /// Number of records to scan at the end of the topic. The window grows if it contains no committed record.
 const SCAN_RECORDS: i64 = 100;
 
@@ -113,7 +113,7 @@ impl PositionTopic {
         }
     }
 
-    fn watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), String> {
+    fn fetch_watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), String> {
         self.consumer
             .fetch_watermarks(topic, partition, REQUEST_TIMEOUT)
             .map_err(|error| error_message(&error))
@@ -121,13 +121,13 @@ impl PositionTopic {
 
     /// Returns the high watermark, which advances with each record.
     pub(super) fn high_watermark(&self) -> Result<i64, String> {
-        Ok(self.watermarks(&self.topic, 0)?.1)
+        Ok(self.fetch_watermarks(&self.topic, 0)?.1)
     }
 
     /// Returns whether no event has ever been committed to a topic. An aborted transaction also takes offsets.
     pub(super) fn is_empty(&self, topic: &str, partitions: i32) -> Result<bool, String> {
         for partition in 0..partitions {
-            let (begin, high_watermark) = self.watermarks(topic, partition)?;
+            let (begin, high_watermark) = self.fetch_watermarks(topic, partition)?;
             if high_watermark == 0 {
                 continue;
             }
@@ -143,7 +143,7 @@ impl PositionTopic {
         Ok(true)
     }
 
-    fn assign(&self, topic: &str, partition: i32, offset: i64) -> Result<(), String> {
+    fn assign_partition(&self, topic: &str, partition: i32, offset: i64) -> Result<(), String> {
         let mut assignment = TopicPartitionList::new();
         assignment
             .add_partition_offset(topic, partition, Offset::Offset(offset))
@@ -152,7 +152,7 @@ impl PositionTopic {
     }
 
     fn has_committed_record(&self, topic: &str, partition: i32) -> Result<bool, String> {
-        self.assign(topic, partition, 0)?;
+        self.assign_partition(topic, partition, 0)?;
         match self.consumer.poll(REQUEST_TIMEOUT) {
             Some(Ok(_record)) => Ok(true),
             Some(Err(KafkaError::PartitionEOF(_))) => Ok(false),
@@ -162,8 +162,8 @@ impl PositionTopic {
     }
 
     /// Returns the last committed record.
-    pub(super) fn last(&self) -> Result<Option<PositionRecord>, String> {
-        let (begin, high_watermark) = self.watermarks(&self.topic, 0)?;
+    pub(super) fn read_last_committed(&self) -> Result<Option<PositionRecord>, String> {
+        let (begin, high_watermark) = self.fetch_watermarks(&self.topic, 0)?;
         if begin == high_watermark {
             return Ok(None);
         }
@@ -182,7 +182,7 @@ impl PositionTopic {
     }
 
     fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, String> {
-        self.assign(&self.topic, 0, offset)?;
+        self.assign_partition(&self.topic, 0, offset)?;
         let (mut last, mut received_at) = (None, Instant::now());
         while received_at.elapsed() < REQUEST_TIMEOUT {
             match self.consumer.poll(Duration::from_millis(200)) {

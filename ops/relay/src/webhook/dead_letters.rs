@@ -19,7 +19,7 @@ impl DeadLetters {
         Ok(Self(directory))
     }
 
-    fn file(&self, id: &str) -> PathBuf {
+    fn event_path(&self, id: &str) -> PathBuf {
         self.0.join(format!("{id}.json"))
     }
 
@@ -27,11 +27,11 @@ impl DeadLetters {
     pub(crate) fn put(&self, event: &RelayEvent, reason: &str) -> io::Result<()> {
         // Store the body as a string so that a replay sends the same bytes.
         let record = json!({ "reason": reason, "body": event.body });
-        write_atomically(&self.file(&event.id), &format!("{record}\n"))
+        write_atomically(&self.event_path(&event.id), &format!("{record}\n"))
     }
 
     /// Returns all event ids, oldest first within each shard.
-    pub(crate) fn ids(&self) -> io::Result<Vec<String>> {
+    pub(crate) fn list_event_ids(&self) -> io::Result<Vec<String>> {
         let mut ids = Vec::new();
         for entry in std::fs::read_dir(&self.0)? {
             let name = entry?.file_name();
@@ -45,7 +45,7 @@ impl DeadLetters {
 
     /// Reads one event.
     pub(crate) fn get(&self, id: &str) -> io::Result<RelayEvent> {
-        let record: Value = serde_json::from_str(&std::fs::read_to_string(self.file(id))?)?;
+        let record: Value = serde_json::from_str(&std::fs::read_to_string(self.event_path(id))?)?;
         let body = record["body"]
             .as_str()
             .ok_or_else(|| io::Error::other("dead-letter file has no body"))?
@@ -55,7 +55,7 @@ impl DeadLetters {
 
     /// Removes an event after the endpoint has accepted it.
     pub(crate) fn remove(&self, id: &str) -> io::Result<()> {
-        std::fs::remove_file(self.file(id))
+        std::fs::remove_file(self.event_path(id))
     }
 
     /// Returns the number of stored events.
@@ -82,7 +82,7 @@ mod tests {
         for id in ["1-10-2-7", "1-9-2-6", "1-9-2-6-low"] {
             events.put(&event(id), "it answers 500").unwrap();
         }
-        assert_eq!(events.ids().unwrap(), ["1-9-2-6", "1-9-2-6-low", "1-10-2-7"]);
+        assert_eq!(events.list_event_ids().unwrap(), ["1-9-2-6", "1-9-2-6-low", "1-10-2-7"]);
         assert_eq!(events.get("1-9-2-6").unwrap(), event("1-9-2-6"));
         events.remove("1-9-2-6").unwrap();
         assert_eq!(events.count(), 2);

@@ -27,7 +27,7 @@ const RESPONSE_BYTES_MAX: usize = 16 << 10;
 const EXCERPT_CHARS_MAX: usize = 200;
 
 /// An HTTP webhook endpoint. See the module documentation.
-pub(crate) struct Endpoint {
+pub(crate) struct WebhookEndpoint {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     url: Uri,
     keys: SigningKeys,
@@ -78,7 +78,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     parse_retry_after(headers.get(RETRY_AFTER)?.to_str().ok()?, SystemTime::now())
 }
 
-impl Endpoint {
+impl WebhookEndpoint {
     /// Creates an endpoint from its configuration. It connects when the first event is sent.
     pub(crate) fn new(config: &WebhookConfig) -> Result<Self, RelayError> {
         let config_error = |reason: String| RelayError::usage(format!("webhook '{}': {reason}", config.name));

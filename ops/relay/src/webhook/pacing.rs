@@ -31,7 +31,7 @@ pub(super) fn parse_retry_after(value: &str, now: SystemTime) -> Option<Duration
 }
 
 /// Returns a random byte for [`retry_delay`].
-pub(super) fn jitter() -> u8 {
+pub(super) fn random_jitter_byte() -> u8 {
     let mut byte = [0];
     SystemRandom::new().fill(&mut byte).map_or(0, |()| byte[0])
 }
@@ -49,7 +49,7 @@ pub(super) fn is_overload(status: StatusCode) -> bool {
 }
 
 /// The pace of all requests to one endpoint.
-pub(crate) struct Pacing {
+pub(crate) struct RequestPacer {
     parallel_max: usize,
     state: Mutex<PacingState>,
 }
@@ -60,32 +60,32 @@ struct PacingState {
     is_disabled: bool,
 }
 
-impl Pacing {
+impl RequestPacer {
     pub(crate) fn new(parallel_max: usize) -> Self {
         let state = PacingState { parallel: parallel_max, paused_until: Instant::now(), is_disabled: false };
         Self { parallel_max, state: Mutex::new(state) }
     }
 
-    fn state(&self) -> MutexGuard<'_, PacingState> {
+    fn lock_state(&self) -> MutexGuard<'_, PacingState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns how many events may be in flight.
-    pub(super) fn parallel(&self) -> usize {
-        self.state().parallel
+    pub(super) fn concurrency_limit(&self) -> usize {
+        self.lock_state().parallel
     }
 
     pub(super) fn is_disabled(&self) -> bool {
-        self.state().is_disabled
+        self.lock_state().is_disabled
     }
 
     /// Waits until a request may be sent, which for a disabled endpoint is never.
-    pub(super) async fn ready(&self) {
+    pub(super) async fn wait_until_ready(&self) {
         loop {
             if self.is_disabled() {
                 return std::future::pending().await;
             }
-            let paused_until = self.state().paused_until;
+            let paused_until = self.lock_state().paused_until;
             if paused_until <= Instant::now() {
                 return;
             }
@@ -94,23 +94,23 @@ impl Pacing {
     }
 
     pub(super) fn disable(&self) {
-        self.state().is_disabled = true;
+        self.lock_state().is_disabled = true;
     }
 
     /// Pauses all requests.
     pub(super) fn pause(&self, delay: Duration) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let until = Instant::now().checked_add(delay).unwrap_or(state.paused_until);
         state.paused_until = state.paused_until.max(until);
     }
 
     pub(super) fn slow_down(&self) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         state.parallel = state.parallel.div_ceil(2);
     }
 
     pub(super) fn speed_up(&self) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         state.parallel = self.parallel_max.min(state.parallel + 1);
     }
 }

@@ -72,7 +72,7 @@ impl DeliveryWindow {
     }
 
     /// Drops the leading completed pages and returns the new position, if it advanced.
-    pub(crate) fn advance(&mut self) -> Option<DeliveryPosition> {
+    pub(crate) fn drain_completed_pages(&mut self) -> Option<DeliveryPosition> {
         let mut done = None;
         while let Some(page) = self.pages.pop_front_if(|page| page.remaining == 0) {
             self.first += 1;
@@ -86,7 +86,7 @@ impl DeliveryWindow {
 mod tests {
     use super::*;
 
-    fn page(position: &str, ids: &[&str]) -> EventPage {
+    fn sample_page(position: &str, ids: &[&str]) -> EventPage {
         let event = |id: &&str| RelayEvent {
             id: (*id).to_owned(),
             shard: 1,
@@ -101,16 +101,16 @@ mod tests {
     #[test]
     fn position_does_not_pass_the_slowest_event() {
         let mut window = DeliveryWindow::default();
-        window.push_page(page("a", &["1", "2"]));
-        window.push_page(page("b", &["3"]));
-        window.push_page(page("c", &[]));
+        window.push_page(sample_page("a", &["1", "2"]));
+        window.push_page(sample_page("b", &["3"]));
+        window.push_page(sample_page("c", &[]));
         let pages: Vec<usize> = std::iter::from_fn(|| window.next()).map(|(page, _)| page).collect();
         assert_eq!(pages, [0, 0, 1]);
         window.mark_done(1);
         window.mark_done(0);
-        assert_eq!(window.advance(), None, "an event of the first page is still in flight");
+        assert_eq!(window.drain_completed_pages(), None, "an event of the first page is still in flight");
         window.mark_done(0);
-        assert_eq!(window.advance().unwrap().position, "c");
-        assert!(window.has_capacity() && window.advance().is_none());
+        assert_eq!(window.drain_completed_pages().unwrap().position, "c");
+        assert!(window.has_capacity() && window.drain_completed_pages().is_none());
     }
 }

@@ -1,13 +1,13 @@
 //! The balance sheet, the income statement and the daily journal.
 
-use super::{chart, report_error, split_error};
+use super::{chart_of_accounts_or_notice, report_error, split_error};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
-use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::staff::forms::{FieldKind, FormInput, PageResult};
 use crate::staff::show::{self, PageQuery};
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
 use fen_accounting::journal::{DayJournal, JournalLine};
 use fen_accounting::named::{self, FinancialStatement};
@@ -29,29 +29,29 @@ async fn report_page<T: Send + Sync + 'static>(
     load: impl Fn(&dyn Connection, &Chart) -> Result<T, AccountingError> + Send + Sync + 'static,
     render: fn(&Chart, &T) -> Markup,
 ) -> PageResult {
-    let chart = match chart() {
+    let chart = match chart_of_accounts_or_notice() {
         Ok(chart) => chart,
-        Err(notice) => return Ok(layout::page(session, title, &notice).into_response()),
+        Err(notice) => return Ok(layout::render_page(session, title, &notice).into_response()),
     };
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
     let key = format!("{} {dates:?}", session.path);
-    let found = session.sum(key, Freshness::UntilChanged, move |books| {
+    let found = session.cached_aggregate(key, FreshnessPolicy::UntilChanged, move |books| {
         Ok((chart.clone(), split_error(load(books, &chart))?))
     });
     let found = found.await?;
     let body = html! {
         form method="get" action=(session.path) {
-            @for (label, name, day) in dates { (FormInput::default().field(label, name, FieldKind::Date, &day.to_string())) }
+            @for (label, name, day) in dates { (FormInput::default().render_required_field(label, name, FieldKind::Date, &day.to_string())) }
             button { (session.messages().staff.show) }
         }
         (show::cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(report_error, |report| render(chart, report))))
     };
-    Ok(layout::page(session, title, &body).into_response())
+    Ok(layout::render_page(session, title, &body).into_response())
 }
 
 /// Renders the page of a ledger that has no business date yet, and therefore no statements.
 fn empty_page(session: &Session, title: &str) -> axum::response::Response {
-    layout::page(session, title, &html! { p { (session.messages().reports.no_data) } }).into_response()
+    layout::render_page(session, title, &html! { p { (session.messages().reports.no_data) } }).into_response()
 }
 
 pub(super) async fn balance_sheet(session: Session, query: PageQuery) -> PageResult {
@@ -60,7 +60,7 @@ pub(super) async fn balance_sheet(session: Session, query: PageQuery) -> PageRes
     let as_of = show::query_day(&query, "as_of")?.unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| named::balance_sheet(books, chart, as_of);
     report_page(&session, (title, &[(staff.as_of, "as_of", as_of)]), load, |_, sheets| {
-        render_all(sheets, render_sheet)
+        render_statements(sheets, render_sheet)
     })
     .await
 }
@@ -70,7 +70,7 @@ pub(super) async fn income_statement(session: Session, query: PageQuery) -> Page
     let title = strings.income_statement;
     let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
     let last = show::query_day(&query, "to")?.unwrap_or(today);
-    let year_begins = chart().map_or(1, |chart| chart.year_begins);
+    let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.year_begins);
     let (year, month, _) = last.ymd();
     let year_start = Day::from_ymd(year - i32::from(month < year_begins), year_begins, 1);
     let first = show::query_day(&query, "from")?.or(year_start).unwrap_or(last);
@@ -80,19 +80,22 @@ pub(super) async fn income_statement(session: Session, query: PageQuery) -> Page
     let load =
         move |books: &dyn Connection, chart: &Chart| named::income_statement(books, chart, first, last);
     let dates = [(staff.from_day, "from", first), (staff.to_day, "to", last)];
-    report_page(&session, (title, &dates), load, |_, statements| render_all(statements, render_income)).await
+    report_page(&session, (title, &dates), load, |_, statements| render_statements(statements, render_income))
+        .await
 }
 
-pub(super) async fn journal(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn journal_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, title) = (&session.messages().staff, session.messages().reports.journal);
     let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
     // Only closed days have a journal.
     let day = show::query_day(&query, "day")?.or(today.plus_days(-1)).unwrap_or(today);
-    let load = move |books: &dyn Connection, chart: &Chart| fen_accounting::journal::day(books, chart, day);
+    let load = move |books: &dyn Connection, chart: &Chart| {
+        fen_accounting::journal::build_day_journal(books, chart, day)
+    };
     report_page(&session, (title, &[(staff.day, "day", day)]), load, render_journal).await
 }
 
-fn render_all(statements: &[FinancialStatement], render: fn(&FinancialStatement) -> Markup) -> Markup {
+fn render_statements(statements: &[FinancialStatement], render: fn(&FinancialStatement) -> Markup) -> Markup {
     html! {
         @if statements.is_empty() { p.quiet { (MessageCatalog::current().reports.no_data) } }
         @for statement in statements { h2 { (currency(statement.ledger)) } (render(statement)) }
@@ -104,7 +107,7 @@ fn section_total(statement: &FinancialStatement, kind: AccountKind) -> i128 {
 }
 
 /// Renders the accounts of one kind with their total. Equity includes the result that is not yet closed.
-fn section(statement: &FinancialStatement, kind: AccountKind) -> Markup {
+fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let title = match kind {
         AccountKind::Asset => strings.assets,
@@ -125,7 +128,7 @@ fn section(statement: &FinancialStatement, kind: AccountKind) -> Markup {
         sum += statement.result;
     }
     rows.push(vec![html! { b { (staff.total) } }, html! { b { (amount(sum)) } }]);
-    table(&[TableColumn::Text(title), TableColumn::Number(staff.amount)], &rows)
+    render_scrolling_table(&[TableColumn::Text(title), TableColumn::Number(staff.amount)], &rows)
 }
 
 fn render_sheet(sheet: &FinancialStatement) -> Markup {
@@ -135,11 +138,11 @@ fn render_sheet(sheet: &FinancialStatement) -> Markup {
     let equity = section_total(sheet, AccountKind::Equity) + sheet.result;
     let amount = |minor: i128| html! { (money(sheet.ledger, minor)) };
     html! {
-        @if assets != liabilities + equity { (layout::message(Severity::Error, &html! { p { (staff.not_balanced) } })) }
-        (items(&[(strings.assets, amount(assets)), (strings.liabilities, amount(liabilities)), (strings.equity, amount(equity))]))
+        @if assets != liabilities + equity { (layout::render_message(Severity::Error, &html! { p { (staff.not_balanced) } })) }
+        (render_key_metrics(&[(strings.assets, amount(assets)), (strings.liabilities, amount(liabilities)), (strings.equity, amount(equity))]))
         div.pair {
-            div { (section(sheet, AccountKind::Asset)) }
-            div { (section(sheet, AccountKind::Liability)) (section(sheet, AccountKind::Equity)) }
+            div { (render_account_kind_section(sheet, AccountKind::Asset)) }
+            div { (render_account_kind_section(sheet, AccountKind::Liability)) (render_account_kind_section(sheet, AccountKind::Equity)) }
         }
     }
 }
@@ -148,12 +151,12 @@ fn render_income(statement: &FinancialStatement) -> Markup {
     let strings = &MessageCatalog::current().reports;
     let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
     html! {
-        (items(&[
+        (render_key_metrics(&[
             (strings.profit, amount(statement.result)),
             (strings.income, amount(section_total(statement, AccountKind::Income))),
             (strings.expenses, amount(section_total(statement, AccountKind::Expense))),
         ]))
-        div.pair { div { (section(statement, AccountKind::Income)) } div { (section(statement, AccountKind::Expense)) } }
+        div.pair { div { (render_account_kind_section(statement, AccountKind::Income)) } div { (render_account_kind_section(statement, AccountKind::Expense)) } }
     }
 }
 
@@ -173,12 +176,12 @@ fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
         vec![
             html! { (line.entry) },
             html! { span.quiet { (line.number) } " " (line.name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
-            show::day(line.effective_date),
+            show::render_date_cell(line.effective_date),
             html! { (count(line.transfers)) },
             html! { (currency(line.ledger)) },
             side(line.debit),
             side(line.credit),
         ]
     };
-    table(&columns, &journal.lines(chart).iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &journal.lines(chart).iter().map(row).collect::<Vec<_>>())
 }

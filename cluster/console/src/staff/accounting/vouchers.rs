@@ -1,7 +1,7 @@
 //! Manual journal vouchers: the form for a new one, and the posted ones of a period.
 
 use crate::bank_settings::BankSettings;
-use crate::components::{Tone, badge};
+use crate::components::{StatusTone, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn};
@@ -10,10 +10,10 @@ use crate::session::Session;
 use crate::staff::access::attach_reason;
 use crate::staff::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    render_rejected_form_page, run_action,
 };
 use crate::staff::show::{self, PageQuery, path_id};
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
@@ -27,7 +27,7 @@ use fen_workflows::formatting::format_id;
 use fen_workflows::voucher::{self, PostedVoucher};
 use maud::{Markup, html};
 
-const PATH: &str = "/console/vouchers";
+const VOUCHERS_URL_PATH: &str = "/console/vouchers";
 
 /// The number of lines in the form.
 const FORM_LINE_COUNT: usize = 6;
@@ -48,8 +48,8 @@ fn named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts
             continue;
         };
         let entry = &chart.accounts[index];
-        let accounts =
-            super::split_error(balances::accounts(books, line.ledger, line.code))?.unwrap_or_default();
+        let accounts = super::split_error(balances::accounts_with_code(books, line.ledger, line.code))?
+            .unwrap_or_default();
         let own = accounts.iter().filter(|account| {
             entry.kind != AccountKind::Liability
                 || !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
@@ -64,43 +64,45 @@ fn named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts
 async fn load_accounts(session: &Session) -> (NamedAccounts, bool) {
     let Some(chart) = BankSettings::current().chart.clone() else { return (Vec::new(), false) };
     let found = session
-        .sum("named accounts", Freshness::UntilChanged, move |books| named_accounts(books, &chart))
+        .cached_aggregate("named accounts", FreshnessPolicy::UntilChanged, move |books| {
+            named_accounts(books, &chart)
+        })
         .await;
     let Ok(found) = found else { return (Vec::new(), false) };
     (found.value_with_age.map(|(accounts, _)| accounts.to_vec()).unwrap_or_default(), found.is_refreshing)
 }
 
-pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let Some(today) = show::business_day(&session).await? else {
-        return Ok(
-            layout::page(&session, strings.vouchers, &html! { p { (strings.no_data) } }).into_response()
-        );
+        return Ok(layout::render_page(&session, strings.vouchers, &html! { p { (strings.no_data) } })
+            .into_response());
     };
     let last = show::query_day(&query, "to")?.unwrap_or(today);
     let first = show::query_day(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
     let file = session.customers.clone();
     let posted =
-        run_action(&session, move |books| Ok(voucher::list(books, file.as_deref(), first, last)?)).await?;
+        run_action(&session, move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)?))
+            .await?;
     let posted = posted.map_err(|error| Error::bad_request(error.message))?;
     let (accounts, is_loading) = load_accounts(&session).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
     let body = html! {
-        @if session.may(Permission::Pay) {
-            (layout::content(&html! { details name="act" open {
+        @if session.has_permission(Permission::Pay) {
+            (layout::render_action_row(&html! { details name="act" open {
                 summary { (strings.new_voucher) }
-                (form(&session, (&accounts, refresh), input))
+                (render_voucher_form(&session, (&accounts, refresh), input))
             } }))
         }
         h2 { (strings.posted_vouchers) }
-        form method="get" action=(PATH) {
-            (input.field(staff.from_day, "from", FieldKind::Date, &first.to_string()))
-            (input.field(staff.to_day, "to", FieldKind::Date, &last.to_string()))
+        form method="get" action=(VOUCHERS_URL_PATH) {
+            (input.render_required_field(staff.from_day, "from", FieldKind::Date, &first.to_string()))
+            (input.render_required_field(staff.to_day, "to", FieldKind::Date, &last.to_string()))
             button.plain { (staff.show) }
         }
         div #vouchers data-live=[refresh] { (posted_table(&session, &posted, &accounts)) }
     };
-    Ok(layout::page(&session, strings.vouchers, &body).into_response())
+    Ok(layout::render_page(&session, strings.vouchers, &body).into_response())
 }
 
 /// Returns the text that selects an account: its name, and its number in brackets.
@@ -115,7 +117,7 @@ fn parse_account(text: &str) -> Option<AccountId> {
     show::read(number).ok().map(AccountId::new)
 }
 
-fn form(
+fn render_voucher_form(
     session: &Session,
     (accounts, refresh): (&NamedAccounts, Option<&str>),
     input: FormInput<'_>,
@@ -127,7 +129,7 @@ fn form(
         let cell = |(field, label): (&str, &str)| {
             let (name, is_account) = (format!("{field}{line}"), field == "account");
             html! {
-                input name=(name) value=(input.text(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
+                input name=(name) value=(input.submitted_or_initial(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
                     list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
                     aria-invalid=[input.error_for(&name).map(|_| "true")];
             }
@@ -136,12 +138,12 @@ fn form(
     };
     let fields = html! {
         p.quiet { (strings.voucher_help) }
-        div.full { (input.field(strings.narrative, "narrative", FieldKind::Text, "")) }
-        div.full.entries { (layout::table(&columns, &(1..=FORM_LINE_COUNT).map(row).collect::<Vec<_>>())) }
+        div.full { (input.render_required_field(strings.narrative, "narrative", FieldKind::Text, "")) }
+        div.full.entries { (layout::render_scrolling_table(&columns, &(1..=FORM_LINE_COUNT).map(row).collect::<Vec<_>>())) }
         datalist #accounts data-live=[refresh] { @for (account, name) in accounts { option value=(account_label(*account, name)) {} } }
         button { (strings.post_voucher) }
     };
-    layout::form(session, PATH, &fields)
+    layout::render_post_form(session, VOUCHERS_URL_PATH, &fields)
 }
 
 fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedAccounts) -> Markup {
@@ -152,25 +154,29 @@ fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedA
         let lines = html! { @for line in &voucher.lines { div {
             (if line.side == PostingSide::Debit { staff.debit_short } else { staff.credit_short }) " "
             @match accounts.iter().find(|(account, _)| *account == line.account) {
-                Some((_, name)) => (show::link(&format!("/console/accounts/{}", format_id(line.account.get())), name)),
-                None => (show::account(line.account)),
+                Some((_, name)) => (show::render_link(&format!("/console/accounts/{}", format_id(line.account.get())), name)),
+                None => (show::account_with_holder(line.account)),
             }
             " " (show::money(voucher.ledger, line.amount))
         } } };
         let action = if posted.is_reversed {
-            badge(Tone::Neutral, staff.reversed)
-        } else if session.may(Permission::Pay) {
+            render_badge(StatusTone::Neutral, staff.reversed)
+        } else if session.has_permission(Permission::Pay) {
             let button = html! { button.grave { (staff.reverse_confirm) } };
-            layout::confirmation(
+            layout::render_confirmable_action(
                 staff.reverse,
-                &layout::form(session, &format!("{PATH}/{}/reverse", format_id(voucher.id)), &button),
+                &layout::render_post_form(
+                    session,
+                    &format!("{VOUCHERS_URL_PATH}/{}/reverse", format_id(voucher.id)),
+                    &button,
+                ),
             )
         } else {
             html! {}
         };
-        vec![show::day(posted.booked_on), html! { (voucher.narrative) }, lines, action]
+        vec![show::render_date_cell(posted.booked_on), html! { (voucher.narrative) }, lines, action]
     };
-    layout::list(&columns, &vouchers.iter().rev().map(row).collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &vouchers.iter().rev().map(row).collect::<Vec<_>>())
 }
 
 /// Validates the entered lines, each an account, a debit and a credit. The first account sets the currency.
@@ -187,21 +193,25 @@ fn parse_lines(
         let field = |name: &str| format!("{name}{line}");
         let found = parse_account(account).map(|account| books.account(account)).transpose()?.flatten();
         let found =
-            found.ok_or_else(|| FormError::of(&field("account"), fill!(staff.no_account, account)))?;
+            found.ok_or_else(|| FormError::for_field(&field("account"), fill!(staff.no_account, account)))?;
         let ledger = *currency.get_or_insert(found.ledger.get());
         if ledger != found.ledger.get() {
-            return Err(FormError::of(&field("account"), staff.other_currency).into());
+            return Err(FormError::for_field(&field("account"), staff.other_currency).into());
         }
         let (side, amount) = match (debit.is_empty(), credit.is_empty()) {
-            (false, true) => (PostingSide::Debit, forms::amount(debit, &field("debit"), ledger)?),
-            (true, false) => (PostingSide::Credit, forms::amount(credit, &field("credit"), ledger)?),
+            (false, true) => {
+                (PostingSide::Debit, forms::parse_positive_amount(debit, &field("debit"), ledger)?)
+            }
+            (true, false) => {
+                (PostingSide::Credit, forms::parse_positive_amount(credit, &field("credit"), ledger)?)
+            }
             (true, true) | (false, false) => {
-                return Err(FormError::of(&field("debit"), strings.one_side).into());
+                return Err(FormError::for_field(&field("debit"), strings.one_side).into());
             }
         };
         lines.push(VoucherLine { account: found.id, side, amount });
     }
-    let ledger = currency.ok_or_else(|| FormError::of("account1", strings.no_lines))?;
+    let ledger = currency.ok_or_else(|| FormError::for_field("account1", strings.no_lines))?;
     let sum = |side| {
         lines
             .iter()
@@ -211,22 +221,22 @@ fn parse_lines(
     let (debits, credits) = (sum(PostingSide::Debit), sum(PostingSide::Credit));
     if debits != credits {
         let (debits, credits) = (unsigned_money(ledger, debits), unsigned_money(ledger, credits));
-        return Err(FormError::of("", fill!(strings.unbalanced, debits, credits)).into());
+        return Err(FormError::for_field("", fill!(strings.unbalanced, debits, credits)).into());
     }
     Ok((ledger, lines))
 }
 
-pub(super) async fn post(posted: PostedForm) -> PageResult {
+pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().reports);
-    let (form_id, narrative) = (posted.id()?, posted.text("narrative").to_owned());
+    let (form_id, narrative) = (posted.id()?, posted.field_text("narrative").to_owned());
     let line = |line: usize| {
-        ["account", "debit", "credit"].map(|field| posted.text(&format!("{field}{line}")).to_owned())
+        ["account", "debit", "credit"].map(|field| posted.field_text(&format!("{field}{line}")).to_owned())
     };
     let entered: Vec<[String; 3]> = (1..=FORM_LINE_COUNT).map(line).collect();
     let file = session.customers.clone();
     let result = run_action(session, move |books| {
         let (ledger, lines) = parse_lines(books, &entered)?;
-        let outcome = check_outcome(voucher::post(
+        let outcome = check_outcome(voucher::post_voucher(
             books,
             file.as_deref(),
             &Voucher { id: form_id, ledger, lines, narrative },
@@ -235,29 +245,42 @@ pub(super) async fn post(posted: PostedForm) -> PageResult {
     })
     .await;
     if let Err(error) = &result
-        && let Some(pending_approval) = attach_reason(session, error, posted.text("narrative")).await
+        && let Some(pending_approval) = attach_reason(session, error, posted.field_text("narrative")).await
     {
         return Ok(pending_approval);
     }
     match result? {
-        Ok(message) => Ok(redirect_with_flash(session, PATH, &message)),
+        Ok(message) => Ok(redirect_with_flash(session, VOUCHERS_URL_PATH, &message)),
         Err(error) => {
             let (accounts, _) = load_accounts(session).await;
-            let form = form(session, (&accounts, None), FormInput::resubmitted(&posted, &error));
-            Ok(rejected(session, strings.new_voucher, PATH, &error, &form))
+            let form = render_voucher_form(
+                session,
+                (&accounts, None),
+                FormInput::from_rejected_form(&posted, &error),
+            );
+            Ok(render_rejected_form_page(session, strings.new_voucher, VOUCHERS_URL_PATH, &error, &form))
         }
     }
 }
 
-pub(super) async fn reverse(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn reverse_voucher(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().reports);
     let number = path_id(&voucher_param)?;
     let result =
-        run_action(session, move |books| Ok(check_outcome(voucher::reverse(books, number)?.1)?)).await?;
+        run_action(session, move |books| Ok(check_outcome(voucher::reverse_voucher(books, number)?.1)?))
+            .await?;
     Ok(match result {
-        Ok(outcome) => {
-            redirect_with_flash(session, PATH, &confirmation_message(&outcome, strings.voucher_reversed))
-        }
-        Err(error) => rejected(session, session.messages().staff.reverse, PATH, &error, &html! {}),
+        Ok(outcome) => redirect_with_flash(
+            session,
+            VOUCHERS_URL_PATH,
+            &confirmation_message(&outcome, strings.voucher_reversed),
+        ),
+        Err(error) => render_rejected_form_page(
+            session,
+            session.messages().staff.reverse,
+            VOUCHERS_URL_PATH,
+            &error,
+            &html! {},
+        ),
     })
 }

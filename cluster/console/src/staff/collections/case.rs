@@ -1,15 +1,15 @@
 //! The collection case of one loan: contact details, contact notes, promises to pay and the responsible officer.
 
 use super::promise_state;
-use crate::components::{facts, toolbar};
+use crate::components::{render_labelled_values, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{Collections, MessageCatalog, fill};
-use crate::layout::{self, TableColumn, items};
+use crate::layout::{self, TableColumn, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::forms::{
-    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message, rejected,
-    run_action,
+    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    render_rejected_form_page, run_action,
 };
 use crate::staff::show::{self, path_id};
 use axum::extract::Path;
@@ -53,25 +53,25 @@ impl CaseForm {
 
     fn is_offered(self, session: &Session) -> bool {
         match self {
-            Self::Note => session.customers.is_some() && session.may(Permission::OpenAccounts),
-            Self::Promise => session.may(Operation::PromiseToPay.permission()),
-            Self::Assign => session.may(Operation::AssignLoan.permission()),
+            Self::Note => session.customers.is_some() && session.has_permission(Permission::OpenAccounts),
+            Self::Promise => session.has_permission(Operation::PromiseToPay.permission()),
+            Self::Assign => session.has_permission(Operation::AssignLoan.permission()),
         }
     }
 }
 
 async fn load(session: &Session, loan_param: &str) -> Result<CollectionCase, Error> {
     let loan = path_id(loan_param)?;
-    let found = session.query(move |books| collections::find_collection_case(books, loan)).await?;
+    let found = session.query_ledger(move |books| collections::find_collection_case(books, loan)).await?;
     found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_loan, loan = loan_param)))
 }
 
-pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> PageResult {
+pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let (staff, people, strings) =
         (&session.messages().staff, &session.messages().people, &session.messages().collections);
     let case = load(&session, &loan_param).await?;
-    let (customer, loan) = (collections::customer_of(&case), format_id(case.loan_id.0));
-    let found = session.query_customers(move |file| file.details(customer)).await;
+    let (customer, loan) = (collections::borrower_customer_number(&case), format_id(case.loan_id.0));
+    let found = session.query_customers(move |file| file.lookup_details(customer)).await;
     let missing = found.as_ref().err().map(show::unavailable_section);
     let details = found.ok().flatten().flatten().unwrap_or_default();
     let mut metrics = vec![
@@ -86,10 +86,10 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         metrics.push((staff.next_due, next));
     }
     let contact = [
-        (strings.borrower, show::customer(customer)),
+        (strings.borrower, show::customer_link(customer)),
         (people.phone, html! { (details.get(DetailField::Phone)) }),
         (people.address, html! { (details.get(DetailField::Address)) }),
-        (staff.product, show::product(&case.product_id.0.to_string())),
+        (staff.product, show::product_link(&case.product_id.0.to_string())),
         (strings.officer, html! { (case.officer) }),
         (strings.branch, html! { (case.branch) }),
         (strings.last_reminder, html! { @if let Some(day) = &case.reminded_on { (day.0) } }),
@@ -100,23 +100,23 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     }
     let offered = CaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));
     let body = html! {
-        p.badges { (show::arrears(case.days_past_due)) }
+        p.badges { (show::arrears_badge(case.days_past_due)) }
         @if let Some(missing) = missing { (missing) }
-        (items(&metrics))
-        (facts(&contact))
-        (toolbar(&links))
-        (layout::content(&html! { @for (index, kind) in offered.enumerate() {
-            details name="act" open[index == 0] { summary { (kind.title(strings)) } (form(&session, &case, kind, FormInput::default())) }
+        (render_key_metrics(&metrics))
+        (render_labelled_values(&contact))
+        (render_toolbar(&links))
+        (layout::render_action_row(&html! { @for (index, kind) in offered.enumerate() {
+            details name="act" open[index == 0] { summary { (kind.title(strings)) } (render_case_form(&session, &case, kind, FormInput::default())) }
         } }))
         h2 { (strings.promises) }
-        (promises(&case))
+        (render_promises(&case))
         h2 { (strings.notes) }
-        (notes(&details))
+        (render_contact_notes(&details))
     };
-    Ok(layout::page(&session, &fill!(strings.case_of, loan), &body).into_response())
+    Ok(layout::render_page(&session, &fill!(strings.case_of, loan), &body).into_response())
 }
 
-fn promises(case: &CollectionCase) -> Markup {
+fn render_promises(case: &CollectionCase) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().collections);
     let columns = [
         TableColumn::Text(strings.promised_on),
@@ -127,45 +127,55 @@ fn promises(case: &CollectionCase) -> Markup {
     ];
     let row = |promise: &PaymentPromise| {
         vec![
-            show::day(promise.made_on.0),
-            show::day(promise.due_on.0),
+            show::render_date_cell(promise.made_on.0),
+            show::render_date_cell(promise.due_on.0),
             promise_state(promise),
             html! { (money(case.ledger, promise.amount.0)) },
             html! { (money(case.ledger, promise.paid.0)) },
         ]
     };
-    layout::list(&columns, &case.promises.iter().rev().map(row).collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &case.promises.iter().rev().map(row).collect::<Vec<_>>())
 }
 
 /// Renders the borrower's contact notes, including those on their other loans.
-fn notes(details: &CustomerDetails) -> Markup {
+fn render_contact_notes(details: &CustomerDetails) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().collections);
     let columns = [staff.day, strings.note, staff.loan, staff.user].map(TableColumn::Text);
     let row = |note: &ContactNote| {
-        vec![show::day(&note.on), html! { (note.text) }, show::loan(note.loan_id), html! { (note.author) }]
+        vec![
+            show::render_date_cell(&note.on),
+            html! { (note.text) },
+            show::loan_link(note.loan_id),
+            html! { (note.author) },
+        ]
     };
-    layout::list(&columns, &details.contact_notes().iter().map(row).collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &details.contact_notes().iter().map(row).collect::<Vec<_>>())
 }
 
-fn form(session: &Session, case: &CollectionCase, kind: CaseForm, input: FormInput<'_>) -> Markup {
+fn render_case_form(
+    session: &Session,
+    case: &CollectionCase,
+    kind: CaseForm,
+    input: FormInput<'_>,
+) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
     let fields = match kind {
         CaseForm::Note => html! {
             p.quiet { (strings.note_help) }
-            div.full { (input.field(strings.note, "text", FieldKind::Text, "")) }
+            div.full { (input.render_required_field(strings.note, "text", FieldKind::Text, "")) }
         },
         CaseForm::Promise => html! {
             p.quiet { (strings.promise_help) }
-            (input.field(staff.amount, "amount", FieldKind::Amount(case.ledger), &format_input(case.ledger, case.overdue.0.unsigned_abs())))
-            (input.field(strings.pay_by, "due_on", FieldKind::Date, ""))
+            (input.render_required_field(staff.amount, "amount", FieldKind::Amount(case.ledger), &format_input(case.ledger, case.overdue.0.unsigned_abs())))
+            (input.render_required_field(strings.pay_by, "due_on", FieldKind::Date, ""))
         },
         CaseForm::Assign => html! {
-            (input.optional(strings.officer, "officer", FieldKind::Text, &case.officer))
-            (input.optional(strings.branch, "branch", FieldKind::Text, &case.branch))
+            (input.render_optional_field(strings.officer, "officer", FieldKind::Text, &case.officer))
+            (input.render_optional_field(strings.branch, "branch", FieldKind::Text, &case.branch))
         },
     };
     let action = format!("/console/collections/{}/{}", format_id(case.loan_id.0), kind.name());
-    layout::form(session, &action, &html! { (fields) button { (kind.title(strings)) } })
+    layout::render_post_form(session, &action, &html! { (fields) button { (kind.title(strings)) } })
 }
 
 pub(super) async fn submit(
@@ -185,13 +195,13 @@ pub(super) async fn submit(
     let result = match kind {
         CaseForm::Note => add_note(&posted, &case).await?,
         CaseForm::Promise => record_promise(&posted, case.clone()).await?,
-        CaseForm::Assign => assign(&posted, case.clone()).await?,
+        CaseForm::Assign => assign_officer(&posted, case.clone()).await?,
     };
     Ok(match result {
         Ok(message) => redirect_with_flash(session, &back, &message),
         Err(error) => {
-            let form = form(session, &case, kind, FormInput::resubmitted(&posted, &error));
-            rejected(session, kind.title(strings), &back, &error, &form)
+            let form = render_case_form(session, &case, kind, FormInput::from_rejected_form(&posted, &error));
+            render_rejected_form_page(session, kind.title(strings), &back, &error, &form)
         }
     })
 }
@@ -201,27 +211,30 @@ type FormResult = Result<Result<String, FormError>, Error>;
 
 async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
     let (session, strings) = (&posted.session, &posted.session.messages().collections);
-    if posted.text("text").is_empty() {
-        return Ok(Err(FormError::of("text", strings.note_missing)));
+    if posted.field_text("text").is_empty() {
+        return Ok(Err(FormError::for_field("text", strings.note_missing)));
     }
-    let today = session.query(|books| books.day_end_status()).await?.business_date;
+    let today = session.query_ledger(|books| books.day_end_status()).await?.business_date;
     let note = ContactNote {
         id: posted.id()?,
-        on: today.map(show::date).unwrap_or_default(),
+        on: today.map(show::format_business_date).unwrap_or_default(),
         loan_id: case.loan_id.0,
         author: session.principal.clone(),
-        text: posted.text("text").to_owned(),
+        text: posted.field_text("text").to_owned(),
     };
-    let change = vec![(collections::customer_of(case), CustomerDetails::default().with_contact_note(&note))];
-    session.query_customers(move |file| file.change(change)).await?.ok_or_else(Error::no_page)?;
+    let change = vec![(
+        collections::borrower_customer_number(case),
+        CustomerDetails::default().with_contact_note(&note),
+    )];
+    session.query_customers(move |file| file.upsert_customers(change)).await?.ok_or_else(Error::no_page)?;
     Ok(Ok(strings.note_added.to_owned()))
 }
 
 async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult {
     let (form, amount, due_on) =
-        (posted.id()?, posted.text("amount").to_owned(), posted.text("due_on").to_owned());
+        (posted.id()?, posted.field_text("amount").to_owned(), posted.field_text("due_on").to_owned());
     run_action(&posted.session, move |books| {
-        let minor = forms::amount(&amount, "amount", case.ledger)?;
+        let minor = forms::parse_positive_amount(&amount, "amount", case.ledger)?;
         let day = forms::required_day(&due_on, "due_on")?;
         let outcome = check_outcome(collections::record_payment_promise(books, &case, form, minor, day)?)?;
         let strings = &MessageCatalog::current().collections;
@@ -233,8 +246,8 @@ async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult
     .await
 }
 
-async fn assign(posted: &PostedForm, case: CollectionCase) -> FormResult {
-    let (officer, branch) = (posted.text("officer").to_owned(), posted.text("branch").to_owned());
+async fn assign_officer(posted: &PostedForm, case: CollectionCase) -> FormResult {
+    let (officer, branch) = (posted.field_text("officer").to_owned(), posted.field_text("branch").to_owned());
     let result = run_action(&posted.session, move |books| {
         check_outcome(collections::assign_loan_officer(books, &case, Some(&officer), Some(&branch))?)?;
         Ok(MessageCatalog::current().collections.assigned.to_owned())

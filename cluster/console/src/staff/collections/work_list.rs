@@ -1,14 +1,14 @@
 //! The work list: overdue loans or upcoming instalments, with contact details, and reminders in bulk.
 
 use super::promise_state;
-use crate::components::{tabs, toolbar};
+use crate::components::{render_tabs, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::layout::{self, Severity, TableColumn};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::staff::forms::{FormError, PageResult, check_outcome, rejected, run_action};
-use crate::staff::loan_filter::{self, address};
+use crate::staff::forms::{FormError, PageResult, check_outcome, render_rejected_form_page, run_action};
+use crate::staff::loan_filter::{self, url_with_query_changes};
 use crate::staff::show::{self, PageQuery, query_param};
 use axum::response::IntoResponse;
 use fen_access::Operation;
@@ -21,13 +21,13 @@ use fen_workflows::formatting::format_id;
 use futures_util::future::join_all;
 use maud::{Markup, html};
 
-const PATH: &str = "/console/collections";
+const WORK_LIST_URL_PATH: &str = "/console/collections";
 
 /// The number of loans on a page, and the most that one form can remind.
 const PAGE_LOANS: u32 = 25;
 
 /// The selectable ranges of days past due, with their first and last day.
-const RANGES: [(&str, u32, Option<u32>); 4] =
+const DAYS_PAST_DUE_RANGES: [(&str, u32, Option<u32>); 4] =
     [("1-30", 1, Some(30)), ("31-60", 31, Some(60)), ("61-90", 61, Some(90)), ("91+", 91, None)];
 
 /// The selectable numbers of days to look ahead. The first is the default.
@@ -47,9 +47,9 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
     if shows_dues(query) {
         let days = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD[0]);
         let request = LoansDueSoonQuery { filter, days, limit: PAGE_LOANS, after };
-        return session.query(move |books| collections::loans_due_soon(books, request)).await;
+        return session.query_ledger(move |books| collections::loans_due_soon(books, request)).await;
     }
-    let range = RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
+    let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
     let (_, days_min, days_max) = range.unwrap_or(("", 1, None));
     let sort = if query_param(query, "sort") == "amount" {
         WorkListSortOrder::Amount
@@ -57,51 +57,52 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
         WorkListSortOrder::DaysPastDue
     };
     let request = WorkListQuery { filter, days_min, days_max, amount_min: 0, sort, limit: PAGE_LOANS, after };
-    session.query(move |books| collections::overdue_loans(books, request)).await
+    session.query_ledger(move |books| collections::overdue_loans(books, request)).await
 }
 
-pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageResult {
     let strings = &session.messages().collections;
     let list = load(&session, &query).await?;
     // The list stays usable without contact details.
     let contacts = join_all(list.loans.iter().map(|case| {
-        let customer = collections::customer_of(case);
-        session.query_customers(move |file| file.details(customer))
+        let customer = collections::borrower_customer_number(case);
+        session.query_customers(move |file| file.lookup_details(customer))
     }))
     .await;
     let missing = contacts.iter().find_map(|contact| contact.as_ref().err()).map(show::unavailable_section);
     let contacts: Vec<CustomerDetails> =
         contacts.into_iter().map(|contact| contact.ok().flatten().flatten().unwrap_or_default()).collect();
     let is_dues = shows_dues(&query);
-    let view = |name: &str| address(PATH, &query, &[("view", name), ("after", "")]);
-    let filter = loan_filter::fields(&session, &query).await;
+    let view =
+        |name: &str| url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("view", name), ("after", "")]);
+    let filter = loan_filter::render_filter_fields(&session, &query).await;
     let reminded = list.loans.iter().filter(|case| case.reminded_on.is_some() && case.overdue.0 > 0);
     let letters: Vec<String> = reminded.map(|case| case.loan_id.0.to_string()).collect();
-    let table = table(&session, &list, &contacts, is_dues);
+    let table = render_work_list(&session, &list, &contacts, is_dues);
     let body = html! {
-        (tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
-        form method="get" action=(PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
+        (render_tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
+        form method="get" action=(WORK_LIST_URL_PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
-            (layout::message(Severity::Success, &html! { p { (strings.none_match) } }))
+            (layout::render_message(Severity::Success, &html! { p { (strings.none_match) } }))
         } @else {
             p.quiet { (fill!(strings.matching_loans, loans = count(list.total))) }
-            @if !is_dues && session.may(Operation::Remind.permission()) {
-                div.bare { (layout::form(&session, PATH, &html! {
-                    input type="hidden" name="back" value=(address("", &query, &[]));
+            @if !is_dues && session.has_permission(Operation::Remind.permission()) {
+                div.bare { (layout::render_post_form(&session, WORK_LIST_URL_PATH, &html! {
+                    input type="hidden" name="back" value=(url_with_query_changes("", &query, &[]));
                     (table)
                     button { (strings.remind_selected) }
                 })) }
             } @else { (table) }
         }
         @if !letters.is_empty() {
-            (toolbar(&[(format!("{PATH}/letters.pdf?loans={}", letters.join(",")), strings.print_letters)]))
+            (render_toolbar(&[(format!("{WORK_LIST_URL_PATH}/letters.pdf?loans={}", letters.join(",")), strings.print_letters)]))
         }
         @if let Some(next) = &list.next {
-            p { (show::link(&address(PATH, &query, &[("after", next.as_str())]), session.messages().frame.next)) }
+            p { (show::render_link(&url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("after", next.as_str())]), session.messages().frame.next)) }
         }
     };
-    Ok(layout::page(&session, strings.title, &body).into_response())
+    Ok(layout::render_page(&session, strings.title, &body).into_response())
 }
 
 /// Renders the fields that differ between the two lists.
@@ -111,20 +112,25 @@ fn selection_fields(session: &Session, query: &PageQuery) -> Markup {
         let choices = DAYS_AHEAD.map(|days| (days.to_string(), days.to_string()));
         return html! {
             input type="hidden" name="view" value="due";
-            (layout::choice(strings.days_ahead, "days", &choices, query_param(query, "days")))
+            (layout::render_select(strings.days_ahead, "days", &choices, query_param(query, "days")))
         };
     }
     let mut ranges = vec![(String::new(), strings.all.to_owned())];
-    ranges.extend(RANGES.map(|(name, _, _)| (name.to_owned(), name.to_owned())));
+    ranges.extend(DAYS_PAST_DUE_RANGES.map(|(name, _, _)| (name.to_owned(), name.to_owned())));
     let orders = [("days", staff.days_past_due_column), ("amount", staff.principal_owed)];
     let orders = orders.map(|(name, label)| (name.to_owned(), label.to_owned()));
     html! {
-        (layout::choice(staff.days_past_due_column, "range", &ranges, query_param(query, "range")))
-        (layout::choice(strings.sort_by, "sort", &orders, query_param(query, "sort")))
+        (layout::render_select(staff.days_past_due_column, "range", &ranges, query_param(query, "range")))
+        (layout::render_select(strings.sort_by, "sort", &orders, query_param(query, "sort")))
     }
 }
 
-fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_dues: bool) -> Markup {
+fn render_work_list(
+    session: &Session,
+    list: &WorkList,
+    contacts: &[CustomerDetails],
+    is_dues: bool,
+) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
     let columns = [
         TableColumn::Text(strings.borrower),
@@ -135,10 +141,10 @@ fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_du
         TableColumn::Text(strings.officer),
         TableColumn::Text(strings.follow_up),
     ];
-    let is_selectable = !is_dues && session.may(Operation::Remind.permission());
+    let is_selectable = !is_dues && session.has_permission(Operation::Remind.permission());
     let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
         let (loan, phone) = (format_id(case.loan_id.0), contact.get(DetailField::Phone));
-        let numbered = format!("{} {}", staff.customer, collections::customer_of(case));
+        let numbered = format!("{} {}", staff.customer, collections::borrower_customer_number(case));
         let name = Some(contact.get(DetailField::Name)).filter(|name| !name.is_empty()).unwrap_or(&numbered);
         let amount = if is_dues { case.next_due } else { case.overdue };
         vec![
@@ -146,12 +152,12 @@ fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_du
                 @if is_selectable {
                     input type="checkbox" name="loan" value=(case.loan_id.0) aria-label=(fill!(strings.select, name));
                 }
-                div { (show::link(&format!("{PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }
+                div { (show::render_link(&format!("{WORK_LIST_URL_PATH}/{loan}"), name)) br; small.quiet.day { (phone) } }
             } },
-            html! { (show::loan(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
+            html! { (show::loan_link(case.loan_id.0)) br; small.quiet { (show::product_name(&case.product_id.0.to_string())) } },
             html! {
-                @if let Some(due_on) = case.next_due_on.filter(|_| is_dues) { (show::day(due_on.0)) " " }
-                @if case.days_past_due > 0 { (show::arrears(case.days_past_due)) }
+                @if let Some(due_on) = case.next_due_on.filter(|_| is_dues) { (show::render_date_cell(due_on.0)) " " }
+                @if case.days_past_due > 0 { (show::arrears_badge(case.days_past_due)) }
             },
             html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
             html! { (money(case.ledger, case.principal.0)) },
@@ -159,7 +165,7 @@ fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_du
             follow_up(session, case),
         ]
     };
-    layout::list(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
 }
 
 /// Renders a case's latest promise and reminder.
@@ -172,20 +178,23 @@ fn follow_up(session: &Session, case: &CollectionCase) -> Markup {
         @if let Some(day) = &case.reminded_on {
             @let text = fill!(strings.reminded_on, day = day.0);
             div { small {
-                @if case.overdue.0 > 0 { (show::link(&format!("/console/loans/{}/reminder.pdf", format_id(case.loan_id.0)), &text)) } @else { (text) }
+                @if case.overdue.0 > 0 { (show::render_link(&format!("/console/loans/{}/reminder.pdf", format_id(case.loan_id.0)), &text)) } @else { (text) }
             } }
         }
     }
 }
 
 /// Records a reminder for each selected loan. The ledger accepts one a day, so resubmitting has no effect.
-pub(super) async fn remind(posted: PostedForm) -> PageResult {
+pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().collections);
     let is_query = |text: &&str| text.starts_with('?') && text.bytes().all(|byte| byte.is_ascii_graphic());
-    let back = format!("{PATH}{}", Some(posted.text("back")).filter(is_query).unwrap_or_default());
-    let loans: Vec<u128> = posted.numbers("loan")?;
+    let back = format!(
+        "{WORK_LIST_URL_PATH}{}",
+        Some(posted.field_text("back")).filter(is_query).unwrap_or_default()
+    );
+    let loans: Vec<u128> = posted.parse_numbers("loan")?;
     let reminded = if loans.is_empty() || loans.len() > PAGE_LOANS as usize {
-        Err(FormError::of("", fill!(strings.select_loans, loans_max = PAGE_LOANS)))
+        Err(FormError::for_field("", fill!(strings.select_loans, loans_max = PAGE_LOANS)))
     } else {
         run_action(session, move |books| {
             let mut cases = Vec::new();
@@ -206,6 +215,6 @@ pub(super) async fn remind(posted: PostedForm) -> PageResult {
             let flash = format!("{} {}", fill!(strings.reminded, loans = done), skipped.unwrap_or_default());
             redirect_with_flash(session, &back, flash.trim())
         }
-        Err(error) => rejected(session, strings.remind_selected, &back, &error, &html! {}),
+        Err(error) => render_rejected_form_page(session, strings.remind_selected, &back, &error, &html! {}),
     })
 }

@@ -1,10 +1,10 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
-use crate::i18n::{Staff, Template, fill};
-use crate::layout::{self, Severity, TableColumn, items, table};
+use crate::i18n::{MessageTemplate, Staff, fill};
+use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use fen_payments::reason::ItemError;
-use fen_payments::repeats::{Duplicate, NewPayment};
+use fen_payments::repeats::{DuplicateItem, NewPayment};
 use fen_payments::values::{currency_code, format_money};
 use fen_terms::Day;
 use fen_terms::shown::{count, decimal};
@@ -18,7 +18,7 @@ pub(super) struct SubmitParameters<'a> {
     pub(super) message_id: &'a str,
 }
 
-pub(super) fn page(
+pub(super) fn render_check_result_page(
     session: &Session,
     check: &FileCheckResult,
     parameters: &SubmitParameters<'_>,
@@ -32,7 +32,7 @@ pub(super) fn page(
         (strings.items, html! { (count(checked.items)) }),
         (
             strings.sum,
-            html! { @for (index, (sum, currency)) in checked.totals().enumerate() {
+            html! { @for (index, (sum, currency)) in checked.formatted_totals().enumerate() {
                 @if index > 0 { br; }
                 (decimal(&sum)) " " small { (currency) }
             } },
@@ -48,19 +48,19 @@ pub(super) fn page(
         metrics.into_iter().chain(kinds.map(|(name, items)| (name, html! { (count(items)) }))).collect();
     html! {
         p.quiet { (file.format) }
-        (items(&metrics))
-        @if !check.needs_review() && payee_check.0.is_empty() { (layout::message(Severity::Success, &html! { p { (strings.no_errors) } })) }
-        (notes(strings, check))
+        (render_key_metrics(&metrics))
+        @if !check.needs_review() && payee_check.0.is_empty() { (layout::render_message(Severity::Success, &html! { p { (strings.no_errors) } })) }
+        (render_warnings(strings, check))
         (payee_check)
-        (errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
-        (errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))
-        (repeats(strings, check))
-        (form(session, check, parameters))
+        (render_item_errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
+        (render_item_errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))
+        (render_duplicate_items(strings, check))
+        (render_submit_form(session, check, parameters))
     }
 }
 
 /// Renders warnings about behaviour that the user may not expect.
-fn notes(strings: &Staff, check: &FileCheckResult) -> Markup {
+fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Markup {
     let (inspection, file) = (&check.inspection, &check.inspection.file);
     let mut notes: Vec<String> = Vec::new();
     if let Some(state) = check.existing_state {
@@ -91,11 +91,16 @@ fn notes(strings: &Staff, check: &FileCheckResult) -> Markup {
         notes.push(fill!(strings.duplicate_ids, duplicates = inspection.checked.duplicates.len()));
     }
     html! {
-        @if !notes.is_empty() { (layout::message(Severity::Warning, &html! { @for note in &notes { p { (note) } } })) }
+        @if !notes.is_empty() { (layout::render_message(Severity::Warning, &html! { @for note in &notes { p { (note) } } })) }
     }
 }
 
-fn errors(strings: &Staff, total: u64, title: Template, listed: &[(u64, String, ItemError)]) -> Markup {
+fn render_item_errors(
+    strings: &Staff,
+    total: u64,
+    title: MessageTemplate,
+    listed: &[(u64, String, ItemError)],
+) -> Markup {
     if total == 0 {
         return html! {};
     }
@@ -109,11 +114,11 @@ fn errors(strings: &Staff, total: u64, title: Template, listed: &[(u64, String, 
     };
     html! {
         h2 { (fill!(title, count = count(total))) }
-        (table(&columns, &listed.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(&columns, &listed.iter().map(row).collect::<Vec<_>>()))
     }
 }
 
-fn repeats(strings: &Staff, check: &FileCheckResult) -> Markup {
+fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
     if check.repeats.count == 0 {
         return html! {};
     }
@@ -123,7 +128,7 @@ fn repeats(strings: &Staff, check: &FileCheckResult) -> Markup {
         TableColumn::Number(strings.amount),
         TableColumn::Text(strings.earlier_file),
     ];
-    let row = |repeat: &Duplicate| {
+    let row = |repeat: &DuplicateItem| {
         vec![
             html! { (repeat.position) },
             html! { (repeat.id) },
@@ -140,15 +145,19 @@ fn repeats(strings: &Staff, check: &FileCheckResult) -> Markup {
     };
     html! {
         h2 { (fill!(strings.paid_before, repeats = count(check.repeats.count))) }
-        (table(&columns, &check.repeats.samples.iter().map(row).collect::<Vec<_>>()))
+        (render_scrolling_table(&columns, &check.repeats.samples.iter().map(row).collect::<Vec<_>>()))
         @if check.repeats.new_count > 0 {
             h2 { (fill!(strings.new_items, new_count = count(check.repeats.new_count))) }
-            (table(&columns[..3], &check.repeats.new_samples.iter().map(new).collect::<Vec<_>>()))
+            (render_scrolling_table(&columns[..3], &check.repeats.new_samples.iter().map(new).collect::<Vec<_>>()))
         }
     }
 }
 
-fn form(session: &Session, check: &FileCheckResult, parameters: &SubmitParameters<'_>) -> Markup {
+fn render_submit_form(
+    session: &Session,
+    check: &FileCheckResult,
+    parameters: &SubmitParameters<'_>,
+) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {
         input type="hidden" name="upload" value=(parameters.upload);
@@ -166,5 +175,5 @@ fn form(session: &Session, check: &FileCheckResult, parameters: &SubmitParameter
         }
         button { (strings.submit_file) }
     };
-    layout::form(session, "/console/files/submit", &fields)
+    layout::render_post_form(session, "/console/files/submit", &fields)
 }

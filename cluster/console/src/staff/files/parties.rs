@@ -14,20 +14,20 @@ use maud::{Markup, html};
 const ROWS_MAX: usize = 200;
 
 /// Renders the parties, or a warning if this console cannot read the file.
-pub(super) fn section(session: &Session, parties: Option<&FileParties>) -> Markup {
+pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Markup {
     let strings = &session.messages().staff;
     let Some(parties) = parties else {
-        return layout::message(Severity::Warning, &html! { p { (strings.file_parties_unknown) } });
+        return layout::render_message(Severity::Warning, &html! { p { (strings.file_parties_unknown) } });
     };
     html! {
         h2 { (strings.file_payers) }
-        (totals(session, &parties.payers))
+        (render_party_totals(session, &parties.payers))
         h2 { (strings.file_payees) }
-        (totals(session, &parties.payees))
+        (render_party_totals(session, &parties.payees))
     }
 }
 
-fn totals(session: &Session, totals: &[PartyTotal]) -> Markup {
+fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Markup {
     let strings = &session.messages().staff;
     let columns = [
         TableColumn::Text(strings.account),
@@ -36,14 +36,14 @@ fn totals(session: &Session, totals: &[PartyTotal]) -> Markup {
     ];
     let row = |total: &PartyTotal| {
         vec![
-            show::account(AccountId::new(total.account)),
+            show::account_with_holder(AccountId::new(total.account)),
             html! { (count(total.items)) },
             html! { (decimal(&format_money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
         ]
     };
     let omitted = u64::try_from(totals.len().saturating_sub(ROWS_MAX)).unwrap_or(u64::MAX);
     html! {
-        (layout::table(&columns, &totals.iter().take(ROWS_MAX).map(row).collect::<Vec<_>>()))
+        (layout::render_scrolling_table(&columns, &totals.iter().take(ROWS_MAX).map(row).collect::<Vec<_>>()))
         @if omitted > 0 { p.quiet { (fill!(strings.file_parties_omitted, count = count(omitted))) } }
     }
 }

@@ -32,19 +32,19 @@ fn is_same_name(one: &str, other: &str) -> bool {
 }
 
 /// Returns the payees whose name is neither the holder's name nor their other name.
-fn differences(
+fn find_payee_name_mismatches(
     file: &dyn CustomerFile,
     payees: NamedPayees,
 ) -> Result<Vec<(AccountId, String)>, ConnectionError> {
     let holders: Vec<u64> =
         payees.iter().map(|(account, _)| customer::customer_number(account.get())).collect();
-    let (names, mut found) = (file.names(&holders)?, Vec::new());
+    let (names, mut found) = (file.lookup_names(&holders)?, Vec::new());
     for ((account, name), holder) in payees.into_iter().zip(holders) {
         if found.len() == ROWS_MAX || names.get(&holder).is_none_or(|known| is_same_name(known, &name)) {
             continue;
         }
         if !file
-            .details(holder)?
+            .lookup_details(holder)?
             .is_some_and(|details| is_same_name(details.get(DetailField::OtherName), &name))
         {
             found.push((account, name));
@@ -54,22 +54,24 @@ fn differences(
 }
 
 /// Renders the differences, if there are any.
-pub(super) async fn section(session: &Session, payees: NamedPayees) -> Markup {
+pub(super) async fn render_payee_name_mismatches(session: &Session, payees: NamedPayees) -> Markup {
     let strings = &session.messages().staff;
     if payees.is_empty() {
         return html! {};
     }
     let is_partial = payees.len() == NAMED_PAYEES_MAX;
-    let warning = |text: &str| layout::message(Severity::Warning, &html! { p { (text) } });
-    let Ok(found) = session.query_customers(move |file| differences(file, payees)).await else {
+    let warning = |text: &str| layout::render_message(Severity::Warning, &html! { p { (text) } });
+    let Ok(found) = session.query_customers(move |file| find_payee_name_mismatches(file, payees)).await
+    else {
         return warning(strings.payee_names_unchecked);
     };
-    let row = |(account, name): &(AccountId, String)| vec![html! { (name) }, show::account(*account)];
+    let row =
+        |(account, name): &(AccountId, String)| vec![html! { (name) }, show::account_with_holder(*account)];
     let rows: Vec<Vec<Markup>> = found.iter().flatten().map(row).collect();
     html! {
         @if !rows.is_empty() {
             (warning(strings.payee_names_differ))
-            (layout::table(&[strings.name_in_file, strings.account].map(TableColumn::Text), &rows))
+            (layout::render_scrolling_table(&[strings.name_in_file, strings.account].map(TableColumn::Text), &rows))
         }
         @if is_partial { p.quiet { (fill!(strings.payee_names_partial, payees_max = NAMED_PAYEES_MAX)) } }
     }

@@ -14,7 +14,7 @@ use maud::{Markup, html};
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The file name and content of each template.
-const TEMPLATES: [(&str, &str); 3] = [
+const FILE_TEMPLATES: [(&str, &str); 3] = [
     (
         "payments.csv",
         "id,act,debit_account,credit_account,amount,currency,remittance\r\n\
@@ -28,7 +28,7 @@ const TEMPLATES: [(&str, &str); 3] = [
     ("repayments.csv", "id,act,loan_id,amount,currency\r\n1,repay,5001,500.00,CNY\r\n"),
 ];
 
-fn title(strings: &People, name: &str) -> &'static str {
+fn template_title(strings: &People, name: &str) -> &'static str {
     match name {
         "payments.csv" => strings.template_payments,
         "loans.csv" => strings.template_loans,
@@ -37,20 +37,24 @@ fn title(strings: &People, name: &str) -> &'static str {
 }
 
 /// Renders the download links.
-pub(super) fn links(session: &Session) -> Markup {
+pub(super) fn render_template_links(session: &Session) -> Markup {
     let strings = &session.messages().people;
     html! {
         p { (strings.templates) " "
-            @for (index, (name, _)) in TEMPLATES.iter().enumerate() {
+            @for (index, (name, _)) in FILE_TEMPLATES.iter().enumerate() {
                 @if index > 0 { " · " }
-                (show::link(&format!("/console/files/template/{name}"), title(strings, name)))
+                (show::render_link(&format!("/console/files/template/{name}"), template_title(strings, name)))
             }
         }
     }
 }
 
-pub(in super::super) async fn template(_session: Session, Path(requested): Path<String>) -> PageResult {
-    let (name, rows) = TEMPLATES.iter().find(|(name, _)| *name == requested).ok_or_else(Error::no_page)?;
+pub(in super::super) async fn download_template(
+    _session: Session,
+    Path(requested): Path<String>,
+) -> PageResult {
+    let (name, rows) =
+        FILE_TEMPLATES.iter().find(|(name, _)| *name == requested).ok_or_else(Error::no_page)?;
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),

@@ -2,7 +2,7 @@
 //!
 //! Each form carries its subject in hidden fields, so a rejected one is rendered again without a query.
 
-use super::commands::{COMMANDS, MicrofinanceForm, SubmittedFields};
+use super::commands::{FORM_OPERATIONS, MicrofinanceForm, SubmittedFields};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
@@ -11,7 +11,7 @@ use crate::session::Session;
 use crate::staff::access::attach_reason;
 use crate::staff::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
-    rejected, run_action,
+    render_rejected_form_page, run_action,
 };
 use crate::staff::{products, show};
 use axum::extract::Path;
@@ -31,10 +31,10 @@ const SUBJECT_FIELDS: [&str; 6] =
 type VisibleField = (&'static str, &'static str, FieldKind, Option<&'static str>);
 
 /// The hidden fields of a form, or the initial values of visible ones.
-pub(super) type Subject<'a> = &'a [(&'static str, String)];
+pub(super) type PresetFields<'a> = &'a [(&'static str, String)];
 
 /// Returns a command's title and its explanation.
-fn texts(command: MicrofinanceForm) -> (&'static str, &'static str) {
+fn title_and_explanation(command: MicrofinanceForm) -> (&'static str, &'static str) {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
     match command {
         MicrofinanceForm::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
@@ -53,19 +53,19 @@ fn texts(command: MicrofinanceForm) -> (&'static str, &'static str) {
     }
 }
 
-fn fields(command: MicrofinanceForm) -> Vec<VisibleField> {
+fn visible_fields(command: MicrofinanceForm) -> Vec<VisibleField> {
     use FieldKind::{Count, Date, Decimal, Id, Sum, Text};
-    const REQUIRED: Option<&str> = Some("");
+    const REQUIRED_EMPTY_FIELD: Option<&str> = Some("");
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
-    let amount = ("amount", staff.amount, Sum, REQUIRED);
-    let item = ("collateral_id", strings.item_number, Id, REQUIRED);
+    let amount = ("amount", staff.amount, Sum, REQUIRED_EMPTY_FIELD);
+    let item = ("collateral_id", strings.item_number, Id, REQUIRED_EMPTY_FIELD);
     match command {
         MicrofinanceForm::Disburse => vec![
-            ("product_id", staff.product, Id, REQUIRED),
+            ("product_id", staff.product, Id, REQUIRED_EMPTY_FIELD),
             amount,
-            ("fee", strings.fixed_fee, Sum, REQUIRED),
-            ("share", strings.share_percent, Decimal, REQUIRED),
-            ("final_on", strings.final_date, Date, REQUIRED),
+            ("fee", strings.fixed_fee, Sum, REQUIRED_EMPTY_FIELD),
+            ("share", strings.share_percent, Decimal, REQUIRED_EMPTY_FIELD),
+            ("final_on", strings.final_date, Date, REQUIRED_EMPTY_FIELD),
             ("minimum", strings.minimum, Sum, None),
             ("period_days", strings.period_days, Count, Some("30")),
             ("yearly_takings", strings.yearly_takings, Sum, None),
@@ -74,19 +74,23 @@ fn fields(command: MicrofinanceForm) -> Vec<VisibleField> {
         MicrofinanceForm::Repay => vec![amount],
         MicrofinanceForm::WriteOff => vec![("reason", staff.reason, Text, None)],
         MicrofinanceForm::AddGuarantee => {
-            vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED), amount]
+            vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED_EMPTY_FIELD), amount]
         }
         MicrofinanceForm::PutCollateral => {
-            vec![item, ("kind", staff.kind, Text, REQUIRED), ("value", strings.valuation, Sum, REQUIRED)]
+            vec![
+                item,
+                ("kind", staff.kind, Text, REQUIRED_EMPTY_FIELD),
+                ("value", strings.valuation, Sum, REQUIRED_EMPTY_FIELD),
+            ]
         }
         MicrofinanceForm::PledgeCollateral => {
             vec![item, amount, ("owner_account_id", strings.owner_account, Id, None)]
         }
         MicrofinanceForm::SetGroup => vec![("members", strings.member_accounts, Text, None)],
         MicrofinanceForm::SetCoverPolicy => vec![
-            ("guarantee", strings.guarantee_weight, Decimal, REQUIRED),
-            ("collateral", strings.collateral_weight, Decimal, REQUIRED),
-            ("group", strings.group_weight, Decimal, REQUIRED),
+            ("guarantee", strings.guarantee_weight, Decimal, REQUIRED_EMPTY_FIELD),
+            ("collateral", strings.collateral_weight, Decimal, REQUIRED_EMPTY_FIELD),
+            ("group", strings.group_weight, Decimal, REQUIRED_EMPTY_FIELD),
         ],
         MicrofinanceForm::ReleaseGuarantee
         | MicrofinanceForm::CallGuarantee
@@ -110,18 +114,18 @@ pub(super) fn collateral_kind(name: &str) -> &'static str {
 
 /// The selectable loan products, as (id, name) pairs.
 pub(super) async fn product_choices(session: &Session) -> Vec<(String, String)> {
-    let choice = |product: products::Product| (product.id.clone(), show::product_name(&product.id));
-    products::cached(session).await.into_iter().map(choice).collect()
+    let choice = |product: products::ProductChoice| (product.id.clone(), show::product_name(&product.id));
+    products::cached_product_choices(session).await.into_iter().map(choice).collect()
 }
 
-fn form(
+fn render_command_form(
     session: &Session,
     command: MicrofinanceForm,
-    subject: Subject<'_>,
+    subject: PresetFields<'_>,
     products: &[(String, String)],
     input: FormInput<'_>,
 ) -> Markup {
-    let ((title, help), fields) = (texts(command), fields(command));
+    let ((title, help), fields) = (title_and_explanation(command), visible_fields(command));
     let kinds: Vec<(String, String)> = CollateralKind::ALL
         .iter()
         .map(|kind| (kind.name().to_owned(), collateral_kind(kind.name()).to_owned()))
@@ -139,44 +143,49 @@ fn form(
         }
         @for (name, label, kind, initial) in fields.iter().copied() {
             @if name == "kind" {
-                (input.choice(label, name, &kinds, ""))
+                (input.render_select(label, name, &kinds, ""))
             } @else if name == "product_id" && !products.is_empty() {
-                (input.choice(label, name, products, ""))
+                (input.render_select(label, name, products, ""))
             } @else if let Some(initial) = initial {
-                (input.field(label, name, kind, initial))
+                (input.render_required_field(label, name, kind, initial))
             } @else {
-                (input.optional(label, name, kind, given(name).unwrap_or_default()))
+                (input.render_optional_field(label, name, kind, given(name).unwrap_or_default()))
             }
         }
         button.grave[is_destructive] { (title) }
     };
-    layout::form(session, &format!("/console/microfinance/{}", command.operation().name()), &body)
+    layout::render_post_form(session, &format!("/console/microfinance/{}", command.operation().name()), &body)
 }
 
 /// Renders the forms that the user may submit, as a row of actions.
-pub(super) fn offered(
+pub(super) fn render_permitted_forms(
     session: &Session,
     commands: &[MicrofinanceForm],
-    subject: Subject<'_>,
+    subject: PresetFields<'_>,
     products: &[(String, String)],
 ) -> Markup {
     html! { @for command in commands.iter().copied() {
-        @if session.may(command.operation().permission()) {
-            details name="act" { summary { (texts(command).0) } (form(session, command, subject, products, FormInput::default())) }
+        @if session.has_permission(command.operation().permission()) {
+            details name="act" { summary { (title_and_explanation(command).0) } (render_command_form(session, command, subject, products, FormInput::default())) }
         }
     } }
 }
 
 /// Renders a form without fields behind a confirmation, for a row of a table.
-pub(super) fn row_action(session: &Session, command: MicrofinanceForm, subject: Subject<'_>) -> Markup {
-    html! { @if session.may(command.operation().permission()) {
-        (layout::confirmation(texts(command).0, &form(session, command, subject, &[], FormInput::default())))
+pub(super) fn row_action(session: &Session, command: MicrofinanceForm, subject: PresetFields<'_>) -> Markup {
+    html! { @if session.has_permission(command.operation().permission()) {
+        (layout::render_confirmable_action(title_and_explanation(command).0, &render_command_form(session, command, subject, &[], FormInput::default())))
     } }
 }
 
 /// Renders the form that sets how cover lowers a product's provisions.
 pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> Markup {
-    offered(session, &[MicrofinanceForm::SetCoverPolicy], &[("product_id", product.to_owned())], &[])
+    render_permitted_forms(
+        session,
+        &[MicrofinanceForm::SetCoverPolicy],
+        &[("product_id", product.to_owned())],
+        &[],
+    )
 }
 
 /// Returns the page that shows the result of a command.
@@ -203,17 +212,17 @@ fn result_page(command: MicrofinanceForm, account: u128, loan: u128, product: u1
 }
 
 /// Explains a microfinance rejection, with the label of its field if the form shows that field.
-fn explain(command: MicrofinanceForm, status: MicrofinanceStatus) -> FormError {
+fn rejection_to_form_error(command: MicrofinanceForm, status: MicrofinanceStatus) -> FormError {
     let messages = MessageCatalog::current();
-    if let Some(translated) = messages.language.by_code("cli-status", status.name()) {
-        return FormError::of(status.field(), translated);
+    if let Some(translated) = messages.language.message_for_code("cli-status", status.name()) {
+        return FormError::for_field(status.field(), translated);
     }
-    let visible = fields(command).into_iter().find(|(name, ..)| *name == status.field());
+    let visible = visible_fields(command).into_iter().find(|(name, ..)| *name == status.field());
     let label = visible.map_or_else(
         || show::display_term(status.field().trim_end_matches("_id")),
         |(_, label, ..)| label.to_owned(),
     );
-    FormError::of(status.field(), format!("{label}: {}.", status.reason()))
+    FormError::for_field(status.field(), format!("{label}: {}.", status.reason()))
 }
 
 /// Sends a command. Returns the loan that it concerns, if any, and a confirmation message.
@@ -224,25 +233,28 @@ fn send(
 ) -> Result<(u128, String), ActionError> {
     let (messages, account) = (MessageCatalog::current(), submission.account.get());
     if command != MicrofinanceForm::SetCoverPolicy {
-        let missing = || FormError::of("", fill!(messages.staff.no_account, account = show::name(account)));
+        let missing =
+            || FormError::for_field("", fill!(messages.staff.no_account, account = show::name(account)));
         submission.ledger = books.account(submission.account)?.ok_or_else(missing)?.ledger.get();
     }
-    let action = submission.action(command)?;
+    let action = submission.parse_action(command)?;
     let loan = action.loan_id().unwrap_or_default();
     let outcome = change_agreement(books, account, None, AgreementAction::Microfinance(action))?;
     if let Some(status) =
         MicrofinanceStatus::ALL.iter().copied().find(|status| status.name() == outcome.status)
     {
-        return Err(explain(command, status).into());
+        return Err(rejection_to_form_error(command, status).into());
     }
-    let message = fill!(messages.servicing.completed, action = texts(command).0);
+    let message = fill!(messages.servicing.completed, action = title_and_explanation(command).0);
     Ok((loan, confirmation_message(&check_outcome(outcome)?, &message)))
 }
 
 pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> PageResult {
     let session = &posted.session;
-    let (command, _) =
-        COMMANDS.into_iter().find(|(_, operation)| operation.name() == name).ok_or_else(Error::no_page)?;
+    let (command, _) = FORM_OPERATIONS
+        .into_iter()
+        .find(|(_, operation)| operation.name() == name)
+        .ok_or_else(Error::no_page)?;
     let number = |field: &str| forms::id(&posted, field).unwrap_or_default();
     let (account, product) = (number("account_id"), number("product_id"));
     let back = result_page(command, account, number("loan_id"), product);
@@ -255,7 +267,7 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
         SubmittedFields { id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
     let result = run_action(session, move |books| send(books, command, submission)).await;
     if let Err(error) = &result
-        && let Some(pending_approval) = attach_reason(session, error, posted.text("reason")).await
+        && let Some(pending_approval) = attach_reason(session, error, posted.field_text("reason")).await
     {
         return Ok(pending_approval);
     }
@@ -265,14 +277,20 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
             Ok(redirect_with_flash(session, &result_page(command, account, loan, product), &message))
         }
         Err(error) => {
-            let subject = SUBJECT_FIELDS.map(|field| (field, posted.text(field).to_owned()));
+            let subject = SUBJECT_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));
             let products = if command == MicrofinanceForm::Disburse {
                 product_choices(session).await
             } else {
                 Vec::new()
             };
-            let form = form(session, command, &subject, &products, FormInput::resubmitted(&posted, &error));
-            Ok(rejected(session, texts(command).0, &back, &error, &form))
+            let form = render_command_form(
+                session,
+                command,
+                &subject,
+                &products,
+                FormInput::from_rejected_form(&posted, &error),
+            );
+            Ok(render_rejected_form_page(session, title_and_explanation(command).0, &back, &error, &form))
         }
     }
 }

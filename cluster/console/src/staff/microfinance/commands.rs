@@ -32,7 +32,7 @@ pub(super) enum MicrofinanceForm {
 }
 
 /// Each command with its operation, whose name is also the last part of the form's address.
-pub(super) const COMMANDS: [(MicrofinanceForm, Operation); 13] = [
+pub(super) const FORM_OPERATIONS: [(MicrofinanceForm, Operation); 13] = [
     (MicrofinanceForm::Disburse, Operation::DisburseTakingsLoan),
     (MicrofinanceForm::Repay, Operation::RepayTakingsLoan),
     (MicrofinanceForm::WriteOff, Operation::WriteOffTakingsLoan),
@@ -50,7 +50,7 @@ pub(super) const COMMANDS: [(MicrofinanceForm, Operation); 13] = [
 
 impl MicrofinanceForm {
     pub(super) fn operation(self) -> Operation {
-        let found = COMMANDS.into_iter().find(|(command, _)| *command == self);
+        let found = FORM_OPERATIONS.into_iter().find(|(command, _)| *command == self);
         found.expect("every command is listed").1
     }
 }
@@ -65,72 +65,73 @@ pub(super) struct SubmittedFields {
 }
 
 impl SubmittedFields {
-    fn text(&self, field: &str) -> &str {
+    fn field_text(&self, field: &str) -> &str {
         self.fields.get(field).map_or("", |text| text.trim())
     }
 
-    fn number(&self, field: &str) -> Result<u128, FormError> {
-        show::read(self.text(field))
-            .map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_id))
+    fn parse_id(&self, field: &str) -> Result<u128, FormError> {
+        show::read(self.field_text(field))
+            .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
     }
 
-    fn party(&self, field: &str) -> Result<AccountId, FormError> {
-        self.number(field).map(AccountId::new)
+    fn parse_account_id(&self, field: &str) -> Result<AccountId, FormError> {
+        self.parse_id(field).map(AccountId::new)
     }
 
     /// Parses an amount. An empty field is zero, which the ledger rejects where an amount is required.
-    fn amount(&self, field: &str) -> Result<Amount, FormError> {
-        let text = self.text(field);
+    fn parse_amount_or_zero(&self, field: &str) -> Result<Amount, FormError> {
+        let text = self.field_text(field);
         let minor = if text.is_empty() { Some(0) } else { parse_grouped_amount(text, self.ledger) };
-        minor.map_or_else(|| forms::amount(text, field, self.ledger), Ok).map(Amount::new)
+        minor.map_or_else(|| forms::parse_positive_amount(text, field, self.ledger), Ok).map(Amount::new)
     }
 
-    fn percent(&self, field: &str) -> Result<Percent, ActionError> {
-        Ok(input::percent(field, self.text(field))?)
+    fn parse_percent(&self, field: &str) -> Result<Percent, ActionError> {
+        Ok(input::parse_percent_field(field, self.field_text(field))?)
     }
 
-    fn count(&self, field: &str) -> Result<u16, FormError> {
-        let text = Some(self.text(field)).filter(|text| !text.is_empty()).unwrap_or("0");
-        text.parse().map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_count))
+    fn parse_count(&self, field: &str) -> Result<u16, FormError> {
+        let text = Some(self.field_text(field)).filter(|text| !text.is_empty()).unwrap_or("0");
+        text.parse().map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_count))
     }
 
-    fn owner(&self) -> Result<AccountId, FormError> {
-        if self.text("owner_account_id").is_empty() {
+    fn parse_owner_account(&self) -> Result<AccountId, FormError> {
+        if self.field_text("owner_account_id").is_empty() {
             Ok(self.account)
         } else {
-            self.party("owner_account_id")
+            self.parse_account_id("owner_account_id")
         }
     }
 
-    fn members(&self) -> Result<Vec<AccountId>, FormError> {
-        let names = self.text("members").split([',', '，', ' ']).filter(|name| !name.is_empty());
+    fn parse_member_accounts(&self) -> Result<Vec<AccountId>, FormError> {
+        let names = self.field_text("members").split([',', '，', ' ']).filter(|name| !name.is_empty());
         let members: Result<Vec<AccountId>, String> =
             names.map(|name| show::read(name).map(AccountId::new)).collect();
-        members.map_err(|_| FormError::of("members", MessageCatalog::current().staff.invalid_id))
+        members.map_err(|_| FormError::for_field("members", MessageCatalog::current().staff.invalid_id))
     }
 
-    fn disbursement(&self) -> Result<MicrofinanceAction, ActionError> {
+    fn parse_disbursement(&self) -> Result<MicrofinanceAction, ActionError> {
         let terms = TakingsTerms {
-            amount: self.amount("amount")?,
-            fee: self.amount("fee")?,
-            share: self.percent("share")?,
-            final_on: forms::required_day(self.text("final_on"), "final_on")?,
-            minimum: self.amount("minimum")?,
-            period_days: self.count("period_days")?,
-            yearly_takings: self.amount("yearly_takings")?,
+            amount: self.parse_amount_or_zero("amount")?,
+            fee: self.parse_amount_or_zero("fee")?,
+            share: self.parse_percent("share")?,
+            final_on: forms::required_day(self.field_text("final_on"), "final_on")?,
+            minimum: self.parse_amount_or_zero("minimum")?,
+            period_days: self.parse_count("period_days")?,
+            yearly_takings: self.parse_amount_or_zero("yearly_takings")?,
             year_days: 365,
-            sale_code: self.count("sale_code")?,
+            sale_code: self.parse_count("sale_code")?,
         };
         let loan_id = numbers_in_slot(self.account, self.id).next().unwrap_or(self.id);
-        Ok(MicrofinanceAction::Disburse { loan_id, product_id: self.number("product_id")?, terms })
+        Ok(MicrofinanceAction::Disburse { loan_id, product_id: self.parse_id("product_id")?, terms })
     }
 
-    pub(super) fn action(&self, command: MicrofinanceForm) -> Result<MicrofinanceAction, ActionError> {
+    pub(super) fn parse_action(&self, command: MicrofinanceForm) -> Result<MicrofinanceAction, ActionError> {
         use MicrofinanceAction as Action;
-        let (id, loan, item) = (self.id, || self.number("loan_id"), || self.number("collateral_id"));
-        let (guarantor, amount) = (|| self.party("guarantor_account_id"), || self.amount("amount"));
+        let (id, loan, item) = (self.id, || self.parse_id("loan_id"), || self.parse_id("collateral_id"));
+        let (guarantor, amount) =
+            (|| self.parse_account_id("guarantor_account_id"), || self.parse_amount_or_zero("amount"));
         Ok(match command {
-            MicrofinanceForm::Disburse => self.disbursement()?,
+            MicrofinanceForm::Disburse => self.parse_disbursement()?,
             MicrofinanceForm::Repay => Action::Repay { id, loan_id: loan()?, amount: amount()? },
             MicrofinanceForm::WriteOff => Action::WriteOff { loan_id: loan()? },
             MicrofinanceForm::AddGuarantee => {
@@ -143,27 +144,36 @@ impl SubmittedFields {
                 Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? }
             }
             MicrofinanceForm::PutCollateral => {
-                let kind = CollateralKind::ALL.iter().copied().find(|kind| kind.name() == self.text("kind"));
                 let kind =
-                    kind.ok_or_else(|| FormError::of("kind", MessageCatalog::current().staff.choose))?;
-                Action::PutCollateral { collateral_id: item()?, kind, value: self.amount("value")? }
+                    CollateralKind::ALL.iter().copied().find(|kind| kind.name() == self.field_text("kind"));
+                let kind =
+                    kind.ok_or_else(|| FormError::for_field("kind", MessageCatalog::current().staff.choose))?;
+                Action::PutCollateral {
+                    collateral_id: item()?,
+                    kind,
+                    value: self.parse_amount_or_zero("value")?,
+                }
             }
             MicrofinanceForm::PledgeCollateral => Action::PledgeCollateral {
                 loan_id: loan()?,
-                owner: self.owner()?,
+                owner: self.parse_owner_account()?,
                 collateral_id: item()?,
                 amount: amount()?,
             },
-            MicrofinanceForm::ReleaseCollateral => {
-                Action::ReleaseCollateral { loan_id: loan()?, owner: self.owner()?, collateral_id: item()? }
-            }
-            MicrofinanceForm::SetGroup => Action::SetGroup { members: self.members()? },
+            MicrofinanceForm::ReleaseCollateral => Action::ReleaseCollateral {
+                loan_id: loan()?,
+                owner: self.parse_owner_account()?,
+                collateral_id: item()?,
+            },
+            MicrofinanceForm::SetGroup => Action::SetGroup { members: self.parse_member_accounts()? },
             MicrofinanceForm::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
             MicrofinanceForm::CallGroup => Action::CallGroup { id, loan_id: loan()? },
             MicrofinanceForm::SetCoverPolicy => {
-                let (guarantee, collateral) = (self.percent("guarantee")?, self.percent("collateral")?);
-                let policy = ProvisionCoverPolicy { guarantee, collateral, group: self.percent("group")? };
-                Action::SetCoverPolicy { product_id: self.number("product_id")?, policy }
+                let (guarantee, collateral) =
+                    (self.parse_percent("guarantee")?, self.parse_percent("collateral")?);
+                let policy =
+                    ProvisionCoverPolicy { guarantee, collateral, group: self.parse_percent("group")? };
+                Action::SetCoverPolicy { product_id: self.parse_id("product_id")?, policy }
             }
         })
     }

@@ -1,10 +1,10 @@
 //! The page of a loan that is repaid from takings, and a customer's list of such loans.
 
-use super::actions::{offered, product_choices};
+use super::actions::{product_choices, render_permitted_forms};
 use super::commands::MicrofinanceForm;
-use crate::components::{Tone, badge, facts, meter};
+use crate::components::{StatusTone, render_badge, render_labelled_values, render_share_bar};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, items};
+use crate::layout::{self, TableColumn, render_key_metrics};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::{Account, AccountId};
@@ -15,8 +15,12 @@ use fen_workflows::formatting::{format_id, format_percentage};
 use fen_workflows::takings;
 use maud::{Markup, html};
 
-fn status(loan: &TakingsLoanResponse) -> Markup {
-    if loan.state == "active" { show::arrears(loan.days_past_due) } else { show::status(&loan.state) }
+fn render_loan_status(loan: &TakingsLoanResponse) -> Markup {
+    if loan.state == "active" {
+        show::arrears_badge(loan.days_past_due)
+    } else {
+        show::status_badge(&loan.state)
+    }
 }
 
 pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanResponse) -> Markup {
@@ -30,7 +34,7 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         (staff.past_due, html! { span.bad-word[loan.overdue.0 > 0] { (amount(loan.overdue)) } }),
         (
             staff.paid_so_far,
-            html! { (amount(loan.repaid)) " " small { (format_percentage(loan.repaid.0, total)) } (meter(Tone::Neutral, loan.repaid.0, total)) },
+            html! { (amount(loan.repaid)) " " small { (format_percentage(loan.repaid.0, total)) } (render_share_bar(StatusTone::Neutral, loan.repaid.0, total)) },
         ),
     ];
     if let Some(day) = loan.next_due_on {
@@ -40,15 +44,15 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         ));
     }
     let terms = [
-        (staff.account, show::account(AccountId::new(loan.account_id.0))),
-        (staff.product, show::product(&loan.product_id.0.to_string())),
+        (staff.account, show::account_with_holder(AccountId::new(loan.account_id.0))),
+        (staff.product, show::product_link(&loan.product_id.0.to_string())),
         (staff.drawn, amount(loan.amount)),
         (strings.fixed_fee, amount(loan.fee)),
         (strings.share_of_sales, percent(Some(&loan.share))),
         (strings.minimum, unless_zero(loan.minimum)),
         (strings.period_days, html! { @if loan.minimum.0 > 0 { (loan.period_days) } }),
-        (staff.disbursed_on, show::day(loan.disbursed_on.0)),
-        (strings.final_date, show::day(loan.final_on.0)),
+        (staff.disbursed_on, show::render_date_cell(loan.disbursed_on.0)),
+        (strings.final_date, show::render_date_cell(loan.final_on.0)),
         (strings.expected_cost, percent(loan.expected_annual_cost.as_deref())),
         (strings.actual_cost, percent(loan.annual_cost.as_deref())),
         (staff.principal_owed, amount(loan.principal)),
@@ -65,14 +69,14 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
     let subject = [("account_id", format_id(loan.account_id.0)), ("loan_id", format_id(loan.id.0))];
     let body = html! {
         p.badges {
-            (status(loan)) " "
-            @if loan.class != "normal" { (show::status(&loan.class)) " " }
-            (badge(Tone::Neutral, strings.repaid_from_takings))
+            (render_loan_status(loan)) " "
+            @if loan.class != "normal" { (show::status_badge(&loan.class)) " " }
+            (render_badge(StatusTone::Neutral, strings.repaid_from_takings))
         }
-        (items(&metrics))
-        (facts(&terms))
-        (layout::content(&html! {
-            (offered(session, commands, &subject, &[]))
+        (render_key_metrics(&metrics))
+        (render_labelled_values(&terms))
+        (layout::render_action_row(&html! {
+            (render_permitted_forms(session, commands, &subject, &[]))
             @if loan.state == "active" {
                 a href=(format!("/console/collections/{}", format_id(loan.id.0))) { (session.messages().collections.open_case) }
             }
@@ -80,7 +84,7 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
             a href=(format!("/console/accounts/{}", format_id(loan.account_id.0))) { (strings.sales_and_repayments) }
         }))
     };
-    layout::page(session, &format!("{} {}", staff.loan, format_id(loan.id.0)), &body)
+    layout::render_page(session, &format!("{} {}", staff.loan, format_id(loan.id.0)), &body)
 }
 
 fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
@@ -96,24 +100,24 @@ fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
     ];
     let row = |loan: &TakingsLoanResponse| {
         let head = [
-            show::loan(loan.id.0),
-            show::product(&loan.product_id.0.to_string()),
-            status(loan),
+            show::loan_link(loan.id.0),
+            show::product_link(&loan.product_id.0.to_string()),
+            render_loan_status(loan),
             html! { (decimal(&loan.share)) " %" },
         ];
         head.into_iter()
             .chain([loan.amount, loan.owed, loan.overdue].map(|sum| html! { (money(loan.ledger, sum.0)) }))
             .collect()
     };
-    layout::list(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+    layout::render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Renders a customer's takings loans, and for each account the form for a new one and a link to its security.
 pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Account]) -> Markup {
     let strings = &session.messages().servicing;
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
-    let found = session.query(move |books| takings::takings_loans_of_accounts(books, &ids)).await;
-    let may_lend = session.may(MicrofinanceForm::Disburse.operation().permission());
+    let found = session.query_ledger(move |books| takings::takings_loans_of_accounts(books, &ids)).await;
+    let may_lend = session.has_permission(MicrofinanceForm::Disburse.operation().permission());
     let products = if may_lend { product_choices(session).await } else { Vec::new() };
     html! {
         @match &found {
@@ -123,8 +127,8 @@ pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Ac
         @for account in accounts {
             @let number = format_id(account.id.get());
             @if accounts.len() > 1 { h3 { (session.messages().staff.account) " " (show::name(account.id.get())) } }
-            (layout::content(&html! {
-                (offered(session, &[MicrofinanceForm::Disburse], &[("account_id", number.clone())], &products))
+            (layout::render_action_row(&html! {
+                (render_permitted_forms(session, &[MicrofinanceForm::Disburse], &[("account_id", number.clone())], &products))
                 a href=(format!("/console/accounts/{number}/security")) { (strings.account_security) }
             }))
         }

@@ -1,15 +1,15 @@
 //! The management dashboard: the size, growth and quality of the loan portfolio on one page. It needs no access
 //! to customers.
 
-use super::quality::{group_table, ledgers, rows_by_date, trends};
-use super::{CHART_MONTHS, format_hundredths, hundredths, percent};
-use crate::components::{Tone, badge, meter, toolbar};
+use super::quality::{group_table, render_trend_charts, report_ledger_codes, rows_by_date};
+use super::{CHART_MONTHS, format_hundredths, format_optional_percent, parse_percent_hundredths};
+use crate::components::{StatusTone, render_badge, render_share_bar, render_toolbar};
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, items, table};
+use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show;
-use crate::sum_cache::Freshness;
+use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy};
 use fen_connection::{Connection, ConnectionError};
@@ -21,21 +21,27 @@ use fen_workflows::formatting::format_percentage;
 use maud::{Markup, html};
 
 /// The tone of each of the [`DAYS_PAST_DUE_BUCKETS`].
-const BUCKET_TONES: [Tone; 6] =
-    [Tone::Good, Tone::Careful, Tone::Serious, Tone::Serious, Tone::Bad, Tone::Bad];
+const BUCKET_TONES: [StatusTone; 6] = [
+    StatusTone::Good,
+    StatusTone::Careful,
+    StatusTone::Serious,
+    StatusTone::Serious,
+    StatusTone::Bad,
+    StatusTone::Bad,
+];
 
-struct Dashboard {
+struct DashboardReports {
     history: PortfolioQuality,
     by_product: PortfolioQuality,
     by_branch: PortfolioQuality,
     portfolio: Portfolio,
 }
 
-fn load(books: &dyn Connection) -> Result<Dashboard, ConnectionError> {
+fn load(books: &dyn Connection) -> Result<DashboardReports, ConnectionError> {
     let quality = |by, months| {
         collections::portfolio_quality(books, PortfolioQuery { by, months, ..PortfolioQuery::default() })
     };
-    Ok(Dashboard {
+    Ok(DashboardReports {
         history: quality(GroupBy::Total, CHART_MONTHS)?,
         by_product: quality(GroupBy::Product, 0)?,
         by_branch: quality(GroupBy::Branch, 0)?,
@@ -43,20 +49,21 @@ fn load(books: &dyn Connection) -> Result<Dashboard, ConnectionError> {
     })
 }
 
-pub(super) async fn page(session: Session) -> PageResult {
+pub(super) async fn dashboard_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
-    let found = session.sum("dashboard", Freshness::UntilChanged, load).await?;
+    let found = session.cached_aggregate("dashboard", FreshnessPolicy::UntilChanged, load).await?;
     let body = show::cached_aggregate("dashboard", &found, |dashboard| {
         html! {
             @if dashboard.history.rows.is_empty() { p { (staff.no_loans) } }
-            @for ledger in ledgers(&dashboard.history) { (currency_section(dashboard, ledger)) }
+            @for ledger in report_ledger_codes(&dashboard.history) { (currency_section(dashboard, ledger)) }
         }
     });
     let links = [("/console/reports".to_owned(), strings.more_reports)];
-    Ok(layout::page(&session, strings.dashboard, &html! { (body) (toolbar(&links)) }).into_response())
+    Ok(layout::render_page(&session, strings.dashboard, &html! { (body) (render_toolbar(&links)) })
+        .into_response())
 }
 
-fn currency_section(dashboard: &Dashboard, ledger: u32) -> Markup {
+fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let rows = rows_by_date(&dashboard.history, ledger);
     let Some((now, earlier)) = rows.split_last() else { return html! {} };
@@ -68,9 +75,9 @@ fn currency_section(dashboard: &Dashboard, ledger: u32) -> Markup {
             @if let Some(today) = dashboard.history.business_date { " · " (staff.business_date) " " (today.0) }
         }
         (key_figures(&dashboard.portfolio, now, earlier.last().copied()))
-        (trends(&dashboard.history, ledger))
+        (render_trend_charts(&dashboard.history, ledger))
         h2 { (staff.ageing) }
-        (ageing(now))
+        (render_ageing_table(now))
         h2 { (strings.by_product) }
         (group_table(GroupBy::Product, &dashboard.by_product, ledger))
         @if has_branches { h2 { (strings.by_branch) } (group_table(GroupBy::Branch, &dashboard.by_branch, ledger)) }
@@ -85,33 +92,37 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
     let non_performing: i128 = products().map(|product| product.non_performing().get()).sum();
     let provisions: i128 = products().map(|product| product.open.provision.get()).sum();
     let noted = |value: &str, note: Option<Markup>| html! { (value) @if let Some(note) = note { " " small.note { (note) } } };
-    let change = |tone: Tone, difference: i128, size: &str| {
+    let change = |tone: StatusTone, difference: i128, size: &str| {
         let sign = if difference < 0 { "−" } else { "+" };
-        html! { (badge(if difference == 0 { Tone::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
+        html! { (render_badge(if difference == 0 { StatusTone::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
     };
     let risk = |of: fn(&QualityRow) -> Option<&str>| {
         let note = before.map(|before| {
-            let difference = hundredths(of(now)) - hundredths(of(before));
+            let difference = parse_percent_hundredths(of(now)) - parse_percent_hundredths(of(before));
             let size =
                 fill!(strings.points, points = format_hundredths(difference.abs()).trim_end_matches(" %"));
-            change(if difference > 0 { Tone::Bad } else { Tone::Good }, difference, &size)
+            change(if difference > 0 { StatusTone::Bad } else { StatusTone::Good }, difference, &size)
         });
-        noted(&percent(of(now)), note)
+        noted(&format_optional_percent(of(now)), note)
     };
     let growth = before.filter(|before| before.principal.0 > 0).map(|before| {
         let difference = now.principal.0 - before.principal.0;
-        change(Tone::Neutral, difference, &format_percentage(difference.abs(), before.principal.0))
+        change(StatusTone::Neutral, difference, &format_percentage(difference.abs(), before.principal.0))
     });
     let last_month = |value: String| html! { (fill!(strings.last_month, value)) };
-    let last_rate = before.map(|before| last_month(percent(before.collection_percent.as_deref())));
+    let last_rate =
+        before.map(|before| last_month(format_optional_percent(before.collection_percent.as_deref())));
     let last_disbursed = before.map(|before| last_month(money(ledger, before.disbursed.0)));
     let coverage = (non_performing > 0)
         .then(|| html! { (fill!(strings.coverage, share = format_percentage(provisions, non_performing))) });
-    items(&[
+    render_key_metrics(&[
         (staff.principal_outstanding, noted(&money(ledger, now.principal.0), growth)),
         (strings.par_30, risk(|row| row.par_30_percent.as_deref())),
         (strings.par_90, risk(|row| row.par_90_percent.as_deref())),
-        (strings.collection_rate, noted(&percent(now.collection_percent.as_deref()), last_rate)),
+        (
+            strings.collection_rate,
+            noted(&format_optional_percent(now.collection_percent.as_deref()), last_rate),
+        ),
         (staff.open_loans, html! { (count(now.loans.unsigned_abs())) }),
         (strings.disbursed_in_month, noted(&money(ledger, now.disbursed.0), last_disbursed)),
         (
@@ -125,7 +136,7 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
     ])
 }
 
-fn ageing(now: &QualityRow) -> Markup {
+fn render_ageing_table(now: &QualityRow) -> Markup {
     let staff = &MessageCatalog::current().staff;
     let columns = [
         TableColumn::Text(staff.days_past_due_column),
@@ -134,10 +145,10 @@ fn ageing(now: &QualityRow) -> Markup {
     ];
     let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(BUCKET_TONES).zip(&now.ageing).map(|((name, tone), principal)| {
         vec![
-            badge(tone, &super::bucket_name(name)),
+            render_badge(tone, &super::bucket_name(name)),
             html! { (money(now.ledger, principal.0)) },
-            html! { (format_percentage(principal.0, now.principal.0)) (meter(tone, principal.0, now.principal.0)) },
+            html! { (format_percentage(principal.0, now.principal.0)) (render_share_bar(tone, principal.0, now.principal.0)) },
         ]
     });
-    table(&columns, &rows.collect::<Vec<_>>())
+    render_scrolling_table(&columns, &rows.collect::<Vec<_>>())
 }

@@ -1,9 +1,11 @@
 //! Portfolio quality: portfolio at risk and the collection rate, by group and over time.
 
-use super::{format_hundredths, group_heading, group_name, hundredths, percent, row_date};
+use super::{
+    format_hundredths, format_optional_percent, group_heading, group_name, parse_percent_hundredths, row_date,
+};
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, table};
+use crate::layout::{TableColumn, render_scrolling_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{PortfolioQuality, QualityRow};
 use fen_terms::shown::{count, currency, money};
@@ -14,17 +16,17 @@ pub(super) fn render(by: GroupBy, groups: &PortfolioQuality, history: &Portfolio
     let strings = &MessageCatalog::current().reports;
     html! {
         @if groups.rows.is_empty() { p.quiet { (strings.no_data) } }
-        @for ledger in ledgers(groups) {
+        @for ledger in report_ledger_codes(groups) {
             h2 { (currency(ledger)) }
             (group_table(by, groups, ledger))
             p.quiet { (strings.quality_help) }
-            (trends(history, ledger))
+            (render_trend_charts(history, ledger))
         }
     }
 }
 
 /// Returns the currencies of a report.
-pub(super) fn ledgers(report: &PortfolioQuality) -> BTreeSet<u32> {
+pub(super) fn report_ledger_codes(report: &PortfolioQuality) -> BTreeSet<u32> {
     report.rows.iter().map(|row| row.ledger).collect()
 }
 
@@ -52,18 +54,18 @@ pub(super) fn group_table(by: GroupBy, report: &PortfolioQuality, ledger: u32) -
             html! { (group_name(by, &row.group)) },
             html! { (count(row.loans.unsigned_abs())) },
             html! { (money(ledger, row.principal.0)) },
-            html! { (percent(row.par_30_percent.as_deref())) },
-            html! { (percent(row.par_90_percent.as_deref())) },
-            html! { (percent(row.collection_percent.as_deref())) },
+            html! { (format_optional_percent(row.par_30_percent.as_deref())) },
+            html! { (format_optional_percent(row.par_90_percent.as_deref())) },
+            html! { (format_optional_percent(row.collection_percent.as_deref())) },
             html! { (money(ledger, row.disbursed.0)) },
             html! { (money(ledger, row.written_off.0)) },
         ]
     };
-    table(&columns, &rows_by_date(report, ledger).into_iter().map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &rows_by_date(report, ledger).into_iter().map(row).collect::<Vec<_>>())
 }
 
 /// Renders the portfolio's size, risk, disbursements and collections over time.
-pub(super) fn trends(history: &PortfolioQuality, ledger: u32) -> Markup {
+pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let (rows, today) = (rows_by_date(history, ledger), history.business_date.map(|date| date.0));
     let days: Vec<String> =
@@ -76,8 +78,8 @@ pub(super) fn trends(history: &PortfolioQuality, ledger: u32) -> Markup {
     };
     let size = [series(staff.principal_outstanding, |row| row.principal.0)];
     let risk = [
-        series(strings.par_30, |row| hundredths(row.par_30_percent.as_deref())),
-        series(strings.par_90, |row| hundredths(row.par_90_percent.as_deref())),
+        series(strings.par_30, |row| parse_percent_hundredths(row.par_30_percent.as_deref())),
+        series(strings.par_90, |row| parse_percent_hundredths(row.par_90_percent.as_deref())),
     ];
     let disbursed = [series(staff.disbursements, |row| row.disbursed.0)];
     let collected = [series(strings.due, |row| row.due.0), series(strings.collected, |row| row.collected.0)];
@@ -90,9 +92,9 @@ pub(super) fn trends(history: &PortfolioQuality, ledger: u32) -> Markup {
         has_table: false,
     };
     html! { div.charts {
-        (charts::line(&size))
-        (charts::line(&Chart { title: strings.portfolio_at_risk, series: &risk, format_value: &format_hundredths, ..size }))
-        (charts::bars(&Chart { title: strings.monthly_disbursements, labels: &months, series: &disbursed, ..size }))
-        (charts::bars(&Chart { title: strings.monthly_collections, labels: &months, series: &collected, ..size }))
+        (charts::render_line_chart(&size))
+        (charts::render_line_chart(&Chart { title: strings.portfolio_at_risk, series: &risk, format_value: &format_hundredths, ..size }))
+        (charts::render_bar_chart(&Chart { title: strings.monthly_disbursements, labels: &months, series: &disbursed, ..size }))
+        (charts::render_bar_chart(&Chart { title: strings.monthly_collections, labels: &months, series: &collected, ..size }))
     } }
 }

@@ -1,9 +1,9 @@
 //! Roll rates: where the principal of each ageing bucket went during a month.
 
-use super::{bucket_name, percent, sections};
-use crate::components::{Tone, badge};
+use super::{bucket_name, format_optional_percent, render_report_sections};
+use crate::components::{StatusTone, render_badge};
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, table};
+use crate::layout::{TableColumn, render_scrolling_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
 use fen_json::collections::{RollRates, RollRow};
 use fen_terms::shown::money;
@@ -11,23 +11,23 @@ use maud::{Markup, html};
 
 pub(super) fn render(by: GroupBy, rates: &RollRates) -> Markup {
     html! {
-        (sections(by, &rates.rows, |row| (row.ledger, row.group.as_str()), matrix))
+        (render_report_sections(by, &rates.rows, |row| (row.ledger, row.group.as_str()), render_roll_rate_matrix))
         p.quiet { (MessageCatalog::current().reports.roll_rates_help) }
     }
 }
 
 /// Returns whether a move is an improvement, a deterioration or neither.
-fn tone(from: &str, to: &str) -> Tone {
+fn transition_tone(from: &str, to: &str) -> StatusTone {
     let position = |name: &str| DAYS_PAST_DUE_BUCKETS.iter().position(|bucket| *bucket == name);
     match (position(from), position(to)) {
-        (Some(from), Some(to)) if to > from => Tone::Bad,
-        (Some(from), Some(to)) if to < from => Tone::Good,
-        _ if to == "repaid" => Tone::Good,
-        _ => Tone::of_status(to),
+        (Some(from), Some(to)) if to > from => StatusTone::Bad,
+        (Some(from), Some(to)) if to < from => StatusTone::Good,
+        _ if to == "repaid" => StatusTone::Good,
+        _ => StatusTone::from_status_name(to),
     }
 }
 
-fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
+fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let names = ROLL_RATE_STATES.map(bucket_name);
     let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];
@@ -36,12 +36,16 @@ fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
         let outgoing = || moves.iter().filter(move |row| row.from == from);
         let cell = |to: &&str| {
             let found = outgoing().find(|row| row.to == *to);
-            found.map(|row| badge(tone(from, to), &percent(row.percent.as_deref()))).unwrap_or_default()
+            found
+                .map(|row| {
+                    render_badge(transition_tone(from, to), &format_optional_percent(row.percent.as_deref()))
+                })
+                .unwrap_or_default()
         };
         let principal: i128 = outgoing().map(|row| row.principal.0).sum();
         let head = [html! { span.day { (bucket_name(from)) } }, html! { (money(ledger, principal)) }];
         head.into_iter().chain(ROLL_RATE_STATES.iter().map(cell)).collect()
     };
     let used = DAYS_PAST_DUE_BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));
-    table(&columns, &used.map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &used.map(row).collect::<Vec<_>>())
 }

@@ -1,9 +1,9 @@
 //! Vintage curves: the bad share of each month's disbursements, by months on book.
 
-use super::{format_hundredths, hundredths, percent, sections};
+use super::{format_hundredths, format_optional_percent, parse_percent_hundredths, render_report_sections};
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
-use crate::layout::{TableColumn, table};
+use crate::layout::{TableColumn, render_scrolling_table};
 use fen_book::collections::GroupBy;
 use fen_json::collections::{VintageCurves, VintagePoint};
 use fen_terms::shown::money;
@@ -15,12 +15,12 @@ const CURVES_MAX: usize = 6;
 
 pub(super) fn render(by: GroupBy, curves: &VintageCurves) -> Markup {
     html! {
-        (sections(by, &curves.rows, |point| (point.ledger, point.group.as_str()), section))
+        (render_report_sections(by, &curves.rows, |point| (point.ledger, point.group.as_str()), render_vintage_section))
         p.quiet { (MessageCatalog::current().reports.vintages_help) }
     }
 }
 
-fn section(ledger: u32, points: &[&VintagePoint]) -> Markup {
+fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let mut vintages: BTreeMap<&str, BTreeMap<u32, &VintagePoint>> = BTreeMap::new();
     for point in points {
@@ -33,19 +33,22 @@ fn section(ledger: u32, points: &[&VintagePoint]) -> Markup {
     let series: Vec<Series> = (complete.iter().step_by(complete.len().div_ceil(CURVES_MAX).max(1)))
         .map(|(vintage, curve)| Series {
             name: (**vintage).to_owned(),
-            values: curve.values().map(|point| hundredths(point.bad_30_percent.as_deref())).collect(),
+            values: curve
+                .values()
+                .map(|point| parse_percent_hundredths(point.bad_30_percent.as_deref()))
+                .collect(),
         })
         .collect();
     let mut columns = vec![TableColumn::Text(staff.month), TableColumn::Number(staff.drawn)];
     columns.extend(labels.iter().map(|label| TableColumn::Number(label)));
     let rows = vintages.iter().map(|(vintage, curve)| {
         let disbursed = curve.values().next_back().map_or(0, |point| point.disbursed.0);
-        let cell = |months: u32| html! { @if let Some(point) = curve.get(&months) { (percent(point.bad_30_percent.as_deref())) } };
+        let cell = |months: u32| html! { @if let Some(point) = curve.get(&months) { (format_optional_percent(point.bad_30_percent.as_deref())) } };
         let head = [html! { span.day { (vintage) } }, html! { (money(ledger, disbursed)) }];
         head.into_iter().chain((0..=oldest).map(cell)).collect()
     });
     html! {
-        (charts::line(&Chart { title: strings.bad_share, labels: &labels, series: &series, format_value: &format_hundredths, has_table: true }))
-        (table(&columns, &rows.collect::<Vec<_>>()))
+        (charts::render_line_chart(&Chart { title: strings.bad_share, labels: &labels, series: &series, format_value: &format_hundredths, has_table: true }))
+        (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }

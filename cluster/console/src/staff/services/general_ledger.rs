@@ -1,6 +1,6 @@
 //! The general ledger for the REST API: journal vouchers, financial statements and the daily journal, as JSON.
 
-use super::{ServiceError, Services};
+use super::{ServiceError, UserWorkflows};
 use fen_accounting::named::{self, FinancialStatement, NamedLine, Section};
 use fen_accounting::{AccountingError, Chart, journal};
 use fen_connection::ErrorCode;
@@ -18,7 +18,7 @@ const CHART_FILE: &str = "chart.toml";
 fn order_error(error: CommandError) -> ServiceError {
     match error {
         CommandError::Books(error) => error.into(),
-        CommandError::Field { .. } => ServiceError::invalid(error.to_string()),
+        CommandError::Field { .. } => ServiceError::invalid_request(error.to_string()),
         CommandError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
     }
 }
@@ -26,7 +26,7 @@ fn order_error(error: CommandError) -> ServiceError {
 fn accounting_error(error: AccountingError) -> ServiceError {
     match error {
         AccountingError::Books(error) => error.into(),
-        AccountingError::Rejected { .. } => ServiceError::invalid(error.to_string()),
+        AccountingError::Rejected { .. } => ServiceError::invalid_request(error.to_string()),
         AccountingError::Corrupt(_) => {
             ServiceError { code: ErrorCode::Unavailable, message: error.to_string() }
         }
@@ -46,51 +46,53 @@ fn statements_json(statements: &[FinancialStatement]) -> Value {
     json!({"statements": statements.iter().map(statement).collect::<Vec<Value>>()})
 }
 
-impl Services {
-    fn chart(&self) -> Result<Chart, ServiceError> {
-        let missing =
-            || ServiceError::invalid(format!("the node's files directory has no readable {CHART_FILE}"));
+impl UserWorkflows {
+    fn load_chart_of_accounts(&self) -> Result<Chart, ServiceError> {
+        let missing = || {
+            ServiceError::invalid_request(format!("the node's files directory has no readable {CHART_FILE}"))
+        };
         let path = self.directory.as_ref().ok_or_else(missing)?.join(CHART_FILE);
         let text = fen_tabular::read_document_file(&path).map_err(|_| missing())?;
         Chart::parse(&text)
-            .map_err(|errors| ServiceError::invalid(format!("{CHART_FILE}: {}", errors.join("; "))))
+            .map_err(|errors| ServiceError::invalid_request(format!("{CHART_FILE}: {}", errors.join("; "))))
     }
 
     /// Posts a journal voucher, and returns its id and status.
     pub fn post_voucher(&self, voucher: &Voucher) -> Result<Value, ServiceError> {
-        let outcome = voucher::post(&*self.user.books, self.user.customers.as_deref(), voucher);
+        let outcome = voucher::post_voucher(&*self.user.books, self.user.customers.as_deref(), voucher);
         Ok(json!({"id": voucher.id.to_string(), "status": outcome.map_err(order_error)?.status}))
     }
 
     /// Reverses a journal voucher, and returns the reversal's id and status.
     pub fn reverse_voucher(&self, id: u128) -> Result<Value, ServiceError> {
-        let (reversal, outcome) = voucher::reverse(&*self.user.books, id).map_err(order_error)?;
+        let (reversal, outcome) = voucher::reverse_voucher(&*self.user.books, id).map_err(order_error)?;
         Ok(json!({"id": reversal.to_string(), "status": outcome.status}))
     }
 
     /// Lists the journal vouchers of a period.
-    pub fn vouchers(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
-        let posted = voucher::list(&*self.user.books, self.user.customers.as_deref(), first, last);
+    pub fn list_vouchers(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
+        let posted = voucher::list_vouchers(&*self.user.books, self.user.customers.as_deref(), first, last);
         let vouchers: Vec<Value> = posted.map_err(order_error)?.iter().map(PostedVoucher::to_json).collect();
         Ok(json!({ "vouchers": vouchers }))
     }
 
     /// Returns the balance sheets at the end of a day.
     pub fn balance_sheet(&self, as_of: Day) -> Result<Value, ServiceError> {
-        let sheets = named::balance_sheet(&*self.user.books, &self.chart()?, as_of);
+        let sheets = named::balance_sheet(&*self.user.books, &self.load_chart_of_accounts()?, as_of);
         Ok(statements_json(&sheets.map_err(accounting_error)?))
     }
 
     /// Returns the income statements of a period.
     pub fn income_statement(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
-        let statements = named::income_statement(&*self.user.books, &self.chart()?, first, last);
+        let statements =
+            named::income_statement(&*self.user.books, &self.load_chart_of_accounts()?, first, last);
         Ok(statements_json(&statements.map_err(accounting_error)?))
     }
 
     /// Returns the journal of a closed day.
-    pub fn journal(&self, day: Day) -> Result<Value, ServiceError> {
-        let chart = self.chart()?;
-        let journal = journal::day(&*self.user.books, &chart, day).map_err(accounting_error)?;
+    pub fn daily_journal(&self, day: Day) -> Result<Value, ServiceError> {
+        let chart = self.load_chart_of_accounts()?;
+        let journal = journal::build_day_journal(&*self.user.books, &chart, day).map_err(accounting_error)?;
         let lines = journal.lines(&chart).into_iter().map(|line| {
             json!({
                 "entry": line.entry, "ledger": line.ledger, "branch": line.branch, "number": line.number,

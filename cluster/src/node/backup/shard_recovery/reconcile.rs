@@ -11,7 +11,7 @@ use super::steps::ObservedStep;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::shard::books::ShardLedger;
-use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision, LegEnd, kind};
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -50,7 +50,8 @@ pub(super) struct ReconciliationPlan {
 /// Returns the versions, grants and products that the directory delivered to a shard between two points in time. The
 /// reconciler would not send them again.
 pub(super) fn directory_updates(group: u32, earlier: &Directory, now: &Directory) -> Vec<PackedCommand> {
-    let (Some(before), Some(shard)) = (earlier.shard(GroupId(group)), now.shard(GroupId(group))) else {
+    let (Some(before), Some(shard)) = (earlier.shard_entry(GroupId(group)), now.shard_entry(GroupId(group)))
+    else {
         return Vec::new();
     };
     let mut commands = Vec::new();
@@ -99,12 +100,12 @@ pub(super) fn plan_reconciliation(
             attempt.apply(update.kind, update.body.clone())?;
         }
         for step in steps {
-            attempt.repeat(step)?;
+            attempt.repeat_observed_step(step)?;
         }
         attempt.void_suspended_reservations()?;
         let ReconciliationAttempt { books, commands, transfers, rejected, .. } = attempt;
         if rejected.is_empty() {
-            return Ok(Ok(ReconciliationPlan { commands, transfers, digest: books.digest() }));
+            return Ok(Ok(ReconciliationPlan { commands, transfers, digest: books.state_digest() }));
         }
         let known = substitutes.len();
         for (transfer, status) in &rejected {
@@ -144,12 +145,12 @@ struct ReconciliationAttempt<'a> {
     rejected: Vec<(Transfer, Status)>,
 }
 
-fn unexpected(step: &str, id: TransferId) -> io::Error {
+fn rejected_step_error(step: &str, id: TransferId) -> io::Error {
     io::Error::other(format!("the recovered shard does not accept the step `{step}` of transfer {id}"))
 }
 
 /// Returns a transfer with a fixed amount.
-fn with_amount(transfer: &Transfer, amount: Amount) -> Transfer {
+fn with_fixed_amount(transfer: &Transfer, amount: Amount) -> Transfer {
     Transfer { amount, flags: transfer.flags.without(BALANCING_FLAGS), ..*transfer }
 }
 
@@ -179,7 +180,7 @@ impl ReconciliationAttempt<'_> {
         self.rejected.iter().any(|(transfer, _)| transfer.id == id)
     }
 
-    fn repeat(&mut self, step: &ObservedStep) -> io::Result<()> {
+    fn repeat_observed_step(&mut self, step: &ObservedStep) -> io::Result<()> {
         match *step {
             ObservedStep::Received { pair, transfer, amount } => {
                 self.repeat_incoming_transfer(pair, &transfer, amount)
@@ -190,8 +191,12 @@ impl ReconciliationAttempt<'_> {
                 );
                 let status = results.and_then(|results| Status::from_number(results.first()?.status));
                 // The void of a leg that was never accepted has nothing to undo.
-                let is_done = matches!(status, Some(Status::Created | Status::Exists)) || !end.posts();
-                if is_done || self.is_rejected(end.id) { Ok(()) } else { Err(unexpected("end", end.id)) }
+                let is_done = matches!(status, Some(Status::Created | Status::Exists)) || !end.is_post();
+                if is_done || self.is_rejected(end.id) {
+                    Ok(())
+                } else {
+                    Err(rejected_step_error("end", end.id))
+                }
             }
             ObservedStep::Sent { target, transfer, amount } => {
                 self.repeat_outgoing_transfer(target, &transfer, amount)
@@ -215,7 +220,7 @@ impl ReconciliationAttempt<'_> {
             return self.apply(kind::APPLY_LEG_ON_TARGET, steps::encode_step(pair, &[*transfer])).map(drop);
         };
         let (requested, suspense) =
-            (with_amount(transfer, amount), self.substitutes.get(&transfer.id).copied());
+            (with_fixed_amount(transfer, amount), self.substitutes.get(&transfer.id).copied());
         let leg = suspense.map_or(requested, |(credit_account_id, _)| Transfer {
             credit_account_id,
             flags: requested.flags.without(TransferFlags::CLOSING_CREDIT),
@@ -225,9 +230,10 @@ impl ReconciliationAttempt<'_> {
             &self.apply(kind::APPLY_LEG_ON_TARGET, steps::encode_step(pair, &[leg]))?,
         )
         .ok();
-        let status =
-            decision.and_then(|decision| decision.status()).ok_or_else(|| unexpected("in", transfer.id))?;
-        self.record(
+        let status = decision
+            .and_then(|decision| decision.status())
+            .ok_or_else(|| rejected_step_error("in", transfer.id))?;
+        self.record_transfer_outcome(
             RecoveredTransfer { transfer: as_requested(&requested), is_outgoing: false, suspense },
             status,
         );
@@ -245,7 +251,7 @@ impl ReconciliationAttempt<'_> {
         }
         let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
         let requested =
-            as_requested(&with_amount(transfer, if is_reservation { transfer.amount } else { amount }));
+            as_requested(&with_fixed_amount(transfer, if is_reservation { transfer.amount } else { amount }));
         let suspense = self.substitutes.get(&transfer.id).copied();
         let event = suspense.map_or(requested, |(debit_account_id, _)| Transfer {
             debit_account_id,
@@ -257,15 +263,19 @@ impl ReconciliationAttempt<'_> {
             Bytes::copy_from_slice(steps::mark_cross_shard(&event, target).as_bytes()),
         )?;
         let result = steps::decode_step_results(&response).and_then(|results| results.first().copied());
-        let (result, disposition) = result.ok_or_else(|| unexpected("out", transfer.id))?;
-        let status = Status::from_number(result.status).ok_or_else(|| unexpected("out", transfer.id))?;
+        let (result, disposition) = result.ok_or_else(|| rejected_step_error("out", transfer.id))?;
+        let status =
+            Status::from_number(result.status).ok_or_else(|| rejected_step_error("out", transfer.id))?;
         if status == Status::Created {
-            if disposition != Disposition::InFlight {
-                return Err(unexpected("out", transfer.id));
+            if disposition != EventDisposition::InFlight {
+                return Err(rejected_step_error("out", transfer.id));
             }
             self.apply_accepted_decision(transfer.id, amount)?;
         }
-        self.record(RecoveredTransfer { transfer: requested, is_outgoing: true, suspense }, status);
+        self.record_transfer_outcome(
+            RecoveredTransfer { transfer: requested, is_outgoing: true, suspense },
+            status,
+        );
         Ok(())
     }
 
@@ -283,7 +293,7 @@ impl ReconciliationAttempt<'_> {
             CrossShardStage::Reserved => {}
             CrossShardStage::Posting | CrossShardStage::Voiding => return Ok(()),
         }
-        let flags = if end.posts() {
+        let flags = if end.is_post() {
             TransferFlags::POST_PENDING_TRANSFER
         } else {
             TransferFlags::VOID_PENDING_TRANSFER
@@ -296,9 +306,9 @@ impl ReconciliationAttempt<'_> {
             ..Transfer::default()
         };
         self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(event.as_bytes()))?;
-        let expected = if end.posts() { CrossShardStage::Posting } else { CrossShardStage::Voiding };
+        let expected = if end.is_post() { CrossShardStage::Posting } else { CrossShardStage::Voiding };
         if self.books.cross_shard_transfers().get(end.id).map(CrossShardTransfer::stage) != Some(expected) {
-            return Err(unexpected("post or void", end.id));
+            return Err(rejected_step_error("post or void", end.id));
         }
         let Transfer { debit_account_id, credit_account_id, ledger, code, .. } = open.transfer;
         let transfer = Transfer { debit_account_id, credit_account_id, ledger, code, ..event };
@@ -310,7 +320,7 @@ impl ReconciliationAttempt<'_> {
         self.substitutes.keys().try_for_each(|id| self.end_reservation(LegEnd::void(*id)))
     }
 
-    fn record(&mut self, recovered: RecoveredTransfer, status: Status) {
+    fn record_transfer_outcome(&mut self, recovered: RecoveredTransfer, status: Status) {
         if status == Status::Created {
             self.transfers.push(recovered);
         } else {

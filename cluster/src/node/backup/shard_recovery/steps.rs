@@ -17,7 +17,7 @@ use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, kind}
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::{Home, home};
 use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
-use fen_raft::{EntryBatch, GroupId, LogPosition, Recipient, StateMachine as _};
+use fen_raft::{EntryBatch, GroupId, LogPosition, ResponseRecipient, StateMachine as _};
 use std::io;
 use zerocopy::FromBytes;
 
@@ -43,7 +43,7 @@ pub(super) struct StepCollector<'a> {
 }
 
 /// Decodes records from unaligned bytes.
-fn records<T: FromBytes>(bytes: &[u8]) -> Vec<T> {
+fn decode_unaligned_records<T: FromBytes>(bytes: &[u8]) -> Vec<T> {
     bytes.chunks_exact(size_of::<T>()).filter_map(|record| T::read_from_bytes(record).ok()).collect()
 }
 
@@ -59,7 +59,7 @@ impl<'a> StepCollector<'a> {
     /// Returns whether the lost shard serves an account, which was on shard `then` when the transfer started.
     fn is_lost(&self, account: AccountId, then: u32) -> bool {
         match home(account) {
-            Home::Slot(slot) => self.directory.shard_of(slot) == Some(GroupId(self.lost)),
+            Home::Slot(slot) => self.directory.shard_of_slot(slot) == Some(GroupId(self.lost)),
             Home::Everywhere | Home::Inherited => then == self.lost,
         }
     }
@@ -73,23 +73,28 @@ impl<'a> StepCollector<'a> {
     ) -> io::Result<()> {
         let time = entry_batch::log_time(&batch.body);
         if time <= self.after {
-            return machine.apply(position, batch, Recipient::Discard).map(drop);
+            return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
         }
-        let commands = entry_batch::unpack(batch.body.clone()).map_err(io::Error::other)?;
+        let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
         // These commands remove the transfers that they refer to.
         for command in &commands {
             self.add_outcomes(machine.books(), command, time);
         }
-        let responses = entry_batch::split_responses(machine.apply(position, batch, Recipient::Client)?.0);
+        let responses =
+            entry_batch::split_responses(machine.apply(position, batch, ResponseRecipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
             let body = command.body.get(steps::HEADER_BYTES..).unwrap_or_default();
             if command.kind == kind::END_LEG_ON_TARGET {
-                self.steps
-                    .extend(records::<LegEnd>(body).into_iter().map(|end| (time, ObservedStep::Ended(end))));
+                self.steps.extend(
+                    decode_unaligned_records::<LegEnd>(body)
+                        .into_iter()
+                        .map(|end| (time, ObservedStep::Ended(end))),
+                );
             } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
                 let (source, target) = steps::shard_pair(&command.body);
-                for (transfer, decision) in
-                    records::<Transfer>(body).into_iter().zip(records::<LegDecision>(&response))
+                for (transfer, decision) in decode_unaligned_records::<Transfer>(body)
+                    .into_iter()
+                    .zip(decode_unaligned_records::<LegDecision>(&response))
                 {
                     if is_accepted(&decision) && self.is_lost(transfer.debit_account_id, source) {
                         self.steps
@@ -104,13 +109,15 @@ impl<'a> StepCollector<'a> {
     fn add_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
         let open = |id: TransferId| books.cross_shard_transfers().get(id);
         if command.kind == kind::DECIDE_ON_SOURCE {
-            for decision in records::<LegDecision>(&command.body).into_iter().filter(is_accepted) {
+            for decision in
+                decode_unaligned_records::<LegDecision>(&command.body).into_iter().filter(is_accepted)
+            {
                 if let Some(open) = open(decision.id).filter(|open| open.stage() == CrossShardStage::Out) {
                     self.add_next_step(books, open, Some(decision.amount), time);
                 }
             }
         } else if command.kind == kind::RECORD_LEG_END_ON_SOURCE {
-            for open in records::<TransferId>(&command.body).into_iter().filter_map(open) {
+            for open in decode_unaligned_records::<TransferId>(&command.body).into_iter().filter_map(open) {
                 if open.stage() != CrossShardStage::Out {
                     self.add_next_step(books, open, None, time);
                 }
@@ -133,7 +140,7 @@ impl<'a> StepCollector<'a> {
         amount: Option<Amount>,
         time: u64,
     ) {
-        let (pair, transfer) = ((open.source(books.number()), open.target), open.transfer);
+        let (pair, transfer) = ((open.source_shard(books.number()), open.target), open.transfer);
         let step = match open.stage() {
             CrossShardStage::Out => ObservedStep::Received { pair, transfer, amount },
             CrossShardStage::Posting => {

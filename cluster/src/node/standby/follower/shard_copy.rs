@@ -21,10 +21,12 @@ impl StandbyReplicator {
             return Err(format!("shard {parent}: at entry {position} of the replicated log, expected {at}"));
         }
         let deadline = Instant::now() + ROUND_TIMEOUT;
-        let response = self.router.request(GroupId(parent), &PeerRequest::ReadIndex, deadline).await;
+        let response =
+            self.router.request_from_leader(GroupId(parent), &PeerRequest::ReadIndex, deadline).await;
         let response = response.map_err(|error| format!("shard {parent}: {error}"))?;
         let own_index = response.bytes.first_chunk().ok_or("malformed response from a shard")?;
-        self.change(SiteChange::CopyShard { copy, own_index: u64::from_le_bytes(*own_index) }).await
+        self.submit_site_change(SiteChange::CopyShard { copy, own_index: u64::from_le_bytes(*own_index) })
+            .await
     }
 
     /// Waits until the new shard has a leader, which needs a quorum of copies, and releases the parent.

@@ -20,7 +20,7 @@ use zerocopy::IntoBytes;
 /// The first behaviour version in which everything that moves money counts towards limits.
 const FULL_COUNTING_SINCE: u16 = 5;
 
-const SECOND: u64 = 1_000_000_000;
+const SECOND_NS: u64 = 1_000_000_000;
 
 fn parse_principal(name: &str) -> Principal {
     name.parse().unwrap()
@@ -54,7 +54,7 @@ impl GrantsFixture {
         let mut bank = Self {
             access: AccessControl::default(),
             ledger: new_ledger(behaviour),
-            now: SECOND,
+            now: SECOND_NS,
             transfers: 0,
         };
         let account = |id| Account {
@@ -65,12 +65,12 @@ impl GrantsFixture {
         };
         bank.apply(book::CREATE_ACCOUNTS, [account(1), account(2)].as_bytes());
         for officer in ["sun", "wu"] {
-            bank.grant(officer, Role::SecurityOfficer, Scope::default());
+            bank.grant_role(officer, Role::SecurityOfficer, Scope::default());
         }
         bank
     }
 
-    fn grant(&mut self, name: &str, role: Role, scope: Scope) {
+    fn grant_role(&mut self, name: &str, role: Role, scope: Scope) {
         self.change_access(AccessCommand::Grant {
             principal: parse_principal(name),
             role,
@@ -93,13 +93,13 @@ impl GrantsFixture {
     }
 
     fn apply(&mut self, number: u16, body: &[u8]) -> Bytes {
-        self.now += SECOND;
+        self.now += SECOND_NS;
         let mut aligned = vec![0_u128; body.len().div_ceil(16)];
         aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
         self.ledger.apply(self.now, number, &aligned.as_bytes()[..body.len()]).unwrap()
     }
 
-    fn transfer(&mut self, amount: u128) -> Transfer {
+    fn next_sample_transfer(&mut self, amount: u128) -> Transfer {
         self.transfers += 1;
         Transfer {
             id: TransferId::new(self.transfers),
@@ -114,8 +114,8 @@ impl GrantsFixture {
 
     /// Makes a payment as admitted by a gateway that knows `grants_version` grant changes, and returns the
     /// response.
-    fn pay(&mut self, callers: &str, amount: u128, grants_version: u32) -> Bytes {
-        let transfer = self.transfer(amount);
+    fn submit_payment(&mut self, callers: &str, amount: u128, grants_version: u32) -> Bytes {
+        let transfer = self.next_sample_transfer(amount);
         self.submit(callers, grants_version, (book::CREATE_TRANSFERS, transfer.as_bytes()))
     }
 
@@ -126,9 +126,9 @@ impl GrantsFixture {
         response
     }
 
-    fn rejection(&mut self, callers: &str, amount: u128) -> String {
+    fn payment_rejection_message(&mut self, callers: &str, amount: u128) -> String {
         let (before, response) =
-            (self.ledger.shard().book().tail().next_number(), self.pay(callers, amount, 0));
+            (self.ledger.shard().book().tail().next_number(), self.submit_payment(callers, amount, 0));
         assert_eq!(
             self.ledger.shard().book().tail().next_number(),
             before,
@@ -142,8 +142,8 @@ impl GrantsFixture {
 fn shard_authorizes_by_grants_at_its_log_position() {
     let mut bank = GrantsFixture::open();
     let small = Scope { ledgers: [156].into(), up_to: Some(500), ..Scope::default() };
-    bank.grant("clerk", Role::Teller, small);
-    bank.grant("chief", Role::Teller, Scope::default());
+    bank.grant_role("clerk", Role::Teller, small);
+    bank.grant_role("chief", Role::Teller, Scope::default());
     bank.change_access(AccessCommand::Grant {
         principal: parse_principal("desk"),
         role: Role::Teller,
@@ -151,29 +151,39 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         person: Some(parse_principal("clerk")),
     });
     bank.sync_grants();
-    assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "grants are in audit-only mode");
+    assert_eq!(
+        parse_rejection(&bank.submit_payment("person/stranger", 5, 0)),
+        None,
+        "grants are in audit-only mode"
+    );
     bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
     assert_eq!(
-        parse_rejection(&bank.pay("person/stranger", 5, 0)),
+        parse_rejection(&bank.submit_payment("person/stranger", 5, 0)),
         None,
         "the shard has not received the update yet"
     );
     bank.sync_grants();
 
     assert_eq!(
-        bank.rejection("person/stranger", 5),
+        bank.payment_rejection_message("person/stranger", 5),
         "create_transfers: person/stranger lacks the role teller or releaser"
     );
-    assert!(bank.rejection("", 5).contains("the caller is not authenticated"));
-    assert_eq!(parse_rejection(&bank.pay("person/clerk", 500, 0)), None);
-    assert!(bank.rejection("person/clerk", 501).contains("a second person"));
-    assert!(bank.rejection("person/clerk, released by person/desk", 501).contains("a second person"));
-    assert!(bank.rejection("person/clerk, released by person/sun", 501).contains("person/sun lacks"));
-    assert_eq!(parse_rejection(&bank.pay("person/clerk, released by person/chief", 501, 0)), None);
+    assert!(bank.payment_rejection_message("", 5).contains("the caller is not authenticated"));
+    assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 500, 0)), None);
+    assert!(bank.payment_rejection_message("person/clerk", 501).contains("a second person"));
+    assert!(
+        bank.payment_rejection_message("person/clerk, released by person/desk", 501)
+            .contains("a second person")
+    );
+    assert!(
+        bank.payment_rejection_message("person/clerk, released by person/sun", 501)
+            .contains("person/sun lacks")
+    );
+    assert_eq!(parse_rejection(&bank.submit_payment("person/clerk, released by person/chief", 501, 0)), None);
 
     // The admitting node has newer grants than the shard, so the caller's grant may still be in flight.
     let grants_version = bank.ledger.grants().version() + 1;
-    assert_eq!(&bank.pay("person/new", 5, grants_version)[..], WRONG_SHARD);
+    assert_eq!(&bank.submit_payment("person/new", 5, grants_version)[..], WRONG_SHARD);
     let order = AccessCommand::Revoke { principal: parse_principal("chief"), role: None };
     let proposal = fen_access::Proposal::new(
         Operation::Grant,
@@ -182,7 +192,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         parse_principal("sun"),
         3,
     );
-    let hash = proposal.hash();
+    let hash = proposal.approval_hash();
     bank.access.apply_change(AccessChange::Propose(proposal)).unwrap();
     bank.access
         .apply_change(AccessChange::Release { id: 1, hash, by: parse_principal("wu"), at: 4 })
@@ -190,32 +200,35 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     let change = AccessChange::Order { order, by: Some(parse_principal("sun")), at: 5, proposal: Some(1) };
     bank.access.apply_change(change).unwrap();
     assert_eq!(
-        parse_rejection(&bank.pay("person/chief", 5, 0)),
+        parse_rejection(&bank.submit_payment("person/chief", 5, 0)),
         None,
         "allowed until the shard receives the update"
     );
     bank.sync_grants();
-    assert!(bank.rejection("person/chief", 5).contains("lacks the role"));
+    assert!(bank.payment_rejection_message("person/chief", 5).contains("lacks the role"));
 
     // Grants survive serialisation, and applying an update twice changes nothing.
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
-    let (before, records) = (bank.ledger.digest(), bank.ledger.shard().book().tail().next_number());
+    let (before, records) = (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number());
     let replayed = bank.access.next_shard_update(0).unwrap();
     assert!(replayed.is_last && replayed.is_closed);
     bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap());
-    assert_eq!((bank.ledger.digest(), bank.ledger.shard().book().tail().next_number()), (before, records));
+    assert_eq!(
+        (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number()),
+        (before, records)
+    );
 }
 
 /// Sets up a teller with two names who may move 500 alone and 1,000 per day, and a supervisor without limits.
 fn with_limited_teller(behaviour: u16) -> GrantsFixture {
     let mut bank = GrantsFixture::with_behaviour(behaviour);
     let scope = Scope { ledgers: [156].into(), up_to: Some(500), per_day: Some(1_000), ..Scope::default() };
-    bank.grant("clerk", Role::Teller, scope.clone());
+    bank.grant_role("clerk", Role::Teller, scope.clone());
     let (principal, person) = (parse_principal("desk"), Some(parse_principal("clerk")));
     bank.change_access(AccessCommand::Grant { principal, role: Role::Teller, scope, person });
-    bank.grant("chief", Role::Teller, Scope::default());
-    bank.grant("li", Role::LoanOfficer, Scope::default());
+    bank.grant_role("chief", Role::Teller, Scope::default());
+    bank.grant_role("li", Role::LoanOfficer, Scope::default());
     bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
     bank.sync_grants();
     bank
@@ -225,27 +238,33 @@ fn with_limited_teller(behaviour: u16) -> GrantsFixture {
 fn small_payments_count_towards_the_daily_limit() {
     let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     let is_allowed = |response: &Bytes| parse_rejection(response).is_none();
-    let first = bank.transfer(400);
+    let first = bank.next_sample_transfer(400);
     let pay_first =
         |bank: &mut GrantsFixture| bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, first.as_bytes()));
     assert!(is_allowed(&pay_first(&mut bank)));
-    assert!(is_allowed(&bank.pay("person/clerk", 400, 0)));
+    assert!(is_allowed(&bank.submit_payment("person/clerk", 400, 0)));
     // 800 has been paid; another 400 would make 1,200, under either name.
     for name in ["person/clerk", "person/desk"] {
-        assert!(bank.rejection(name, 400).contains("10.00 CNY a day"), "{name}");
+        assert!(bank.payment_rejection_message(name, 400).contains("10.00 CNY a day"), "{name}");
     }
     assert!(is_allowed(&pay_first(&mut bank)), "a retry must get the original response");
-    assert!(is_allowed(&bank.pay("person/clerk, released by person/chief", 400, 0)));
-    assert!(is_allowed(&bank.pay("person/desk", 200, 0)), "an approved payment counts against the approver");
-    assert!(bank.rejection("person/clerk", 1).contains("a day"));
+    assert!(is_allowed(&bank.submit_payment("person/clerk, released by person/chief", 400, 0)));
+    assert!(
+        is_allowed(&bank.submit_payment("person/desk", 200, 0)),
+        "an approved payment counts against the approver"
+    );
+    assert!(bank.payment_rejection_message("person/clerk", 1).contains("a day"));
     // A payment that the ledger rejects does not count.
     bank.now += NANOSECONDS_PER_DAY;
-    let invalid = Transfer { credit_account_id: AccountId::new(99), ..bank.transfer(500) };
+    let invalid = Transfer { credit_account_id: AccountId::new(99), ..bank.next_sample_transfer(500) };
     for _ in 0..3 {
         assert!(is_allowed(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, invalid.as_bytes()))));
     }
-    assert!(is_allowed(&bank.pay("person/clerk", 500, 0)) && is_allowed(&bank.pay("person/clerk", 500, 0)));
-    assert!(!is_allowed(&bank.pay("person/clerk", 1, 0)));
+    assert!(
+        is_allowed(&bank.submit_payment("person/clerk", 500, 0))
+            && is_allowed(&bank.submit_payment("person/clerk", 500, 0))
+    );
+    assert!(!is_allowed(&bank.submit_payment("person/clerk", 1, 0)));
     // Grants survive serialisation.
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
@@ -258,7 +277,7 @@ fn posting_a_reservation_counts_against_the_poster() {
         let none = TransferFlags::NONE;
         let reserve = |bank: &mut GrantsFixture, amount, linked: TransferFlags| {
             let flags = TransferFlags::PENDING.with(linked);
-            Transfer { flags, ..bank.transfer(amount) }
+            Transfer { flags, ..bank.next_sample_transfer(amount) }
         };
         let singles = [700, 400, 400, 400].map(|amount| reserve(&mut bank, amount, none));
         let chains = [0, 1]
@@ -269,7 +288,7 @@ fn posting_a_reservation_counts_against_the_poster() {
         }
         let mut end = |pending: &Transfer, amount, flags| {
             let amount = Amount::new(amount);
-            let id = bank.transfer(0).id;
+            let id = bank.next_sample_transfer(0).id;
             let end = Transfer { id, pending_id: pending.id, amount, flags, ..Transfer::default() };
             parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes())))
         };
@@ -280,7 +299,7 @@ fn posting_a_reservation_counts_against_the_poster() {
         assert_eq!(end(&singles[2], all, post), None);
         assert_eq!(end(&singles[3], all, post), None);
         let mut end_chain = |chain: &[Transfer; 2], flags| {
-            let id = bank.transfer(0).id;
+            let id = bank.next_sample_transfer(0).id;
             // Each event of the chain takes the next id.
             bank.transfers += 1;
             let end = ChainEnd { id, pending_id: chain[0].id, flags, ..ChainEnd::default() };
@@ -290,11 +309,11 @@ fn posting_a_reservation_counts_against_the_poster() {
         assert_eq!(end_chain(&chains[1], void), None);
         // 800 has been posted; another 300 would make 1,100.
         assert_eq!(
-            parse_rejection(&bank.pay("person/clerk", 300, 0)).is_some(),
+            parse_rejection(&bank.submit_payment("person/clerk", 300, 0)).is_some(),
             counts,
             "behaviour {behaviour}"
         );
-        assert_eq!(parse_rejection(&bank.pay("person/clerk", 200, 0)), None);
+        assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 200, 0)), None);
     }
 }
 
@@ -302,9 +321,9 @@ fn posting_a_reservation_counts_against_the_poster() {
 fn own_reservation_and_post_count_once() {
     let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     for _ in 0..2 {
-        let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(500) };
+        let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(500) };
         let ends = Transfer {
-            id: bank.transfer(0).id,
+            id: bank.next_sample_transfer(0).id,
             pending_id: reservation.id,
             amount: Amount::MAX,
             flags: TransferFlags::POST_PENDING_TRANSFER,
@@ -315,13 +334,13 @@ fn own_reservation_and_post_count_once() {
             assert_eq!(parse_rejection(&response), None);
         }
     }
-    assert!(bank.rejection("person/clerk", 1).contains("a day"));
+    assert!(bank.payment_rejection_message("person/clerk", 1).contains("a day"));
 }
 
 #[test]
 fn reserve_and_post_in_one_command_frees_no_allowance() {
     let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
-    let foreign_pending = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(500) };
+    let foreign_pending = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(500) };
     assert_eq!(
         parse_rejection(&bank.submit(
             "person/chief",
@@ -331,7 +350,7 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
         None
     );
     let ends = |bank: &mut GrantsFixture, pending_id| Transfer {
-        id: bank.transfer(0).id,
+        id: bank.next_sample_transfer(0).id,
         pending_id,
         amount: Amount::MAX,
         flags: TransferFlags::POST_PENDING_TRANSFER,
@@ -339,7 +358,7 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
     };
     // A chain is one payment, so it is within the 500 that the teller may move alone.
     let flags = TransferFlags::PENDING.with(TransferFlags::LINKED);
-    let reservation = Transfer { flags, ..bank.transfer(500) };
+    let reservation = Transfer { flags, ..bank.next_sample_transfer(500) };
     let both = [reservation, ends(&mut bank, reservation.id)];
     let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, both.as_bytes()));
     assert!(unpack_results(&response).unwrap().iter().all(|result| result.status == 0));
@@ -349,27 +368,27 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
         parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes()))),
         None
     );
-    assert!(bank.rejection("person/clerk", 1).contains("a day"));
+    assert!(bank.payment_rejection_message("person/clerk", 1).contains("a day"));
 }
 
 #[test]
 fn a_void_can_end_a_chain() {
     let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
-    let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(5) };
+    let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(5) };
     assert_eq!(
         parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))),
         None
     );
     let chain = [
-        Transfer { flags: TransferFlags::LINKED, ..bank.transfer(300) },
+        Transfer { flags: TransferFlags::LINKED, ..bank.next_sample_transfer(300) },
         Transfer {
-            id: bank.transfer(0).id,
+            id: bank.next_sample_transfer(0).id,
             pending_id: reservation.id,
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()
         },
         // A separate payment after the chain.
-        bank.transfer(300),
+        bank.next_sample_transfer(300),
     ];
     let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, chain.as_bytes()));
     assert_eq!(parse_rejection(&response), None);
@@ -379,8 +398,8 @@ fn a_void_can_end_a_chain() {
 fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
     for (behaviour, is_rejected) in [(FULL_COUNTING_SINCE - 1, false), (FULL_COUNTING_SINCE, true)] {
         let mut bank = with_limited_teller(behaviour);
-        let linked = Transfer { flags: fen_book::TransferFlags::LINKED, ..bank.transfer(300) };
-        let chain = [linked, bank.transfer(300)];
+        let linked = Transfer { flags: fen_book::TransferFlags::LINKED, ..bank.next_sample_transfer(300) };
+        let chain = [linked, bank.next_sample_transfer(300)];
         let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, chain.as_bytes()));
         assert_eq!(parse_rejection(&response).is_some(), is_rejected, "behaviour {behaviour}");
         let account = Account {
@@ -497,7 +516,7 @@ fn book_ordered_payments_need_no_role() {
     );
     let response = bank.apply(kind::RESERVE_ON_SOURCE, steps::mark_ledger_initiated(&payment).as_bytes());
     let (result, progress) = steps::decode_step_results(&response).unwrap()[0];
-    assert_eq!((result.status, progress), (0, steps::Disposition::Final));
+    assert_eq!((result.status, progress), (0, steps::EventDisposition::Final));
     let settle = |act| AgreementOrder {
         account_id: AccountId::ZERO,
         effective_on: fen_book::BusinessDate::default(),

@@ -3,30 +3,32 @@
 use super::*;
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 
-fn newest_bank() -> Bank {
-    let mut bank = Bank::new();
+fn newest_bank() -> TestBank {
+    let mut bank = TestBank::new();
     bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
     bank
 }
 
 /// Returns a customer who stays and one who moves.
 fn separated_customers() -> [AccountId; 2] {
-    [false, true]
-        .map(|moves| (0..CUSTOMERS).map(customer).find(|id| moving_slots().holds(*id) == moves).unwrap())
+    [false, true].map(|moves| {
+        (0..CUSTOMER_COUNT).map(customer_account_id).find(|id| moving_slots().holds(*id) == moves).unwrap()
+    })
 }
 
 #[test]
 fn rejection_for_a_held_id_stays_final_after_a_split() {
-    let ([stays, moves], remote) = (separated_customers(), customer(99));
+    let ([stays, moves], remote) = (separated_customers(), customer_account_id(99));
     for (holder, payee) in [(moves, stays), (stays, moves)] {
         let mut bank = newest_bank();
         bank.apply(
             0,
             kind::RESERVE_ON_SOURCE,
-            steps::mark_cross_shard(&pay(500, holder, remote, 1), 7).as_bytes(),
+            steps::mark_cross_shard(&sample_transfer(500, holder, remote, 1), 7).as_bytes(),
         );
-        let incoming = Transfer { flags: TransferFlags::TO_OTHER_SHARD, ..pay(500, remote, payee, 40) };
-        let deliver = |bank: &mut Bank| {
+        let incoming =
+            Transfer { flags: TransferFlags::TO_OTHER_SHARD, ..sample_transfer(500, remote, payee, 40) };
+        let deliver = |bank: &mut TestBank| {
             let response = bank.apply(
                 bank.home_shard_index(payee),
                 kind::APPLY_LEG_ON_TARGET,
@@ -44,9 +46,15 @@ fn rejection_for_a_held_id_stays_final_after_a_split() {
 #[test]
 fn split_releases_a_reservation_that_could_fill_the_clearing_account() {
     let (mut bank, [stays, moves]) = (newest_bank(), separated_customers());
-    assert_eq!(bank.pay(pay(500, BANK, stays, 1 << 127)), Status::Created);
-    assert_eq!(bank.pay(reserve(0, pay(501, stays, moves, 1 << 127))), Status::Created);
-    assert_eq!(bank.pay(reserve(0, pay(502, stays, moves, 40))), Status::Created);
+    assert_eq!(bank.submit_transfer(sample_transfer(500, BANK_ACCOUNT, stays, 1 << 127)), Status::Created);
+    assert_eq!(
+        bank.submit_transfer(into_pending_transfer(0, sample_transfer(501, stays, moves, 1 << 127))),
+        Status::Created
+    );
+    assert_eq!(
+        bank.submit_transfer(into_pending_transfer(0, sample_transfer(502, stays, moves, 40))),
+        Status::Created
+    );
     bank.split_shard(|_| ());
     assert_eq!(
         (bank.sum_balances_across_shards(stays)[0], bank.sum_balances_across_shards(moves)[2]),

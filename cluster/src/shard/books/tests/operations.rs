@@ -17,7 +17,7 @@ use CustomerCondition::{
     Empty, Held, MonthClosed,
 };
 use OperationKind::{Borrows, Pays, Receives, Repays, Resolves};
-use fixture::{EXCHANGE_DOLLAR_AMOUNT, Fixture, OPERATION_AMOUNT, Observation};
+use fixture::{EXCHANGE_DOLLAR_AMOUNT, OPERATION_AMOUNT, ObservedState, OperationFixture};
 
 mod backdated;
 mod bank_initiated;
@@ -190,7 +190,7 @@ enum CustomerCondition {
     AtTotalMax,
 }
 
-const CONDITIONS: [CustomerCondition; 16] = [
+const CUSTOMER_CONDITIONS: [CustomerCondition; 16] = [
     CustomerCondition::Unrestricted,
     CustomerCondition::DaysClosedAtOnce,
     MonthClosed,
@@ -211,7 +211,7 @@ const CONDITIONS: [CustomerCondition; 16] = [
 
 /// The distribution of Anna, the shop and the mill over shards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Topology {
+enum ShardTopology {
     OneBook,
     TwoShards,
     /// A split separates them between the setup and the operation.
@@ -231,11 +231,11 @@ struct ExpectedStatusRule {
     reason: &'static str,
 }
 
-type Conditions = &'static [CustomerCondition];
+type CustomerConditions = &'static [CustomerCondition];
 
 /// Creates a row for all operations of the given kinds.
 const fn rule_for_kinds(
-    when: Conditions,
+    when: CustomerConditions,
     kinds: &'static [OperationKind],
     status: &'static str,
     reason: &'static str,
@@ -245,7 +245,7 @@ const fn rule_for_kinds(
 
 /// Creates a row for specific operations. Such exceptions must precede the row for their kind.
 const fn rule_for_actions(
-    when: Conditions,
+    when: CustomerConditions,
     operations: &'static [CustomerAction],
     status: &'static str,
     reason: &'static str,
@@ -513,13 +513,13 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
 ];
 
 /// Returns the expected status and the rule behind it.
-fn expected(
+fn expected_status_and_rule(
     operation: CustomerAction,
     condition: CustomerCondition,
-    topology: Topology,
+    topology: ShardTopology,
 ) -> (&'static str, &'static str) {
     // The only operation that is not supported across shards: see docs/limits.md.
-    if operation == CustomerAction::PostChain && topology != Topology::OneBook {
+    if operation == CustomerAction::PostChain && topology != ShardTopology::OneBook {
         return ("pending_transfer_not_found", "chains cannot span shards");
     }
     let applies = |rule: &&ExpectedStatusRule| {
@@ -528,82 +528,106 @@ fn expected(
     };
     let rule = EXPECTED_STATUS_RULES.iter().find(applies);
     rule.map_or(("created", "no rule blocks it"), |rule| {
-        (if topology == Topology::OneBook { rule.status } else { rule.cross_shard }, rule.reason)
+        (if topology == ShardTopology::OneBook { rule.status } else { rule.cross_shard }, rule.reason)
     })
 }
 
 /// Returns the effects of a successful operation. Anna's payments always count towards her account's spending
 /// rule, and payments to others also count towards her limits. Released or reversed amounts no longer count
 /// as spent. A rule that was set after a payment does not include it.
-fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> Observation {
-    const AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
+fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> ObservedState {
+    const SIGNED_AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
-    let none = Observation::default();
-    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-AMOUNT, -1) };
+    let none = ObservedState::default();
+    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-SIGNED_AMOUNT, -1) };
     match operation {
-        CustomerAction::Pay => {
-            Observation { anna: -AMOUNT, shop: AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none }
+        CustomerAction::Pay => ObservedState {
+            anna: -SIGNED_AMOUNT,
+            shop: SIGNED_AMOUNT,
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            ..none
+        },
+        CustomerAction::MoveOwn => {
+            ObservedState { anna: -SIGNED_AMOUNT, second: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
         }
-        CustomerAction::MoveOwn => Observation { anna: -AMOUNT, second: AMOUNT, spent: (AMOUNT, 1), ..none },
-        CustomerAction::Withdraw => {
-            Observation { anna: -AMOUNT, bank: AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none }
-        }
-        CustomerAction::Exchange => Observation {
-            anna: -AMOUNT,
-            bank: AMOUNT,
+        CustomerAction::Withdraw => ObservedState {
+            anna: -SIGNED_AMOUNT,
+            bank: SIGNED_AMOUNT,
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            ..none
+        },
+        CustomerAction::Exchange => ObservedState {
+            anna: -SIGNED_AMOUNT,
+            bank: SIGNED_AMOUNT,
             dollars: EXCHANGE_DOLLAR_AMOUNT.cast_signed(),
-            used: AMOUNT,
-            spent: (AMOUNT, 1),
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
             ..none
         },
-        CustomerAction::Reserve => Observation { reserved: AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none },
-        CustomerAction::BuyPart => Observation {
-            anna: -AMOUNT,
-            shop: AMOUNT,
-            used: AMOUNT,
-            spent: (AMOUNT, 1),
-            parts: AMOUNT,
+        CustomerAction::Reserve => {
+            ObservedState { reserved: SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
+        }
+        CustomerAction::BuyPart => ObservedState {
+            anna: -SIGNED_AMOUNT,
+            shop: SIGNED_AMOUNT,
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            parts: SIGNED_AMOUNT,
             ..none
         },
-        CustomerAction::RepayAhead => Observation { anna: -AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none },
+        CustomerAction::RepayAhead => {
+            ObservedState { anna: -SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
+        }
         // A commitment counts when it is made, not when it falls due.
         CustomerAction::ConfirmClaim => {
-            Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none }
+            ObservedState { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none }
         }
-        CustomerAction::PaidByBank => Observation { anna: AMOUNT, bank: -AMOUNT, ..none },
-        CustomerAction::PaidByShop => Observation { anna: AMOUNT, shop: -AMOUNT, ..none },
-        CustomerAction::SellPart => Observation { anna: AMOUNT, bank: -AMOUNT, parts: -AMOUNT, ..none },
-        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => Observation { bank: -AMOUNT, ..none },
+        CustomerAction::PaidByBank => ObservedState { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, ..none },
+        CustomerAction::PaidByShop => ObservedState { anna: SIGNED_AMOUNT, shop: -SIGNED_AMOUNT, ..none },
+        CustomerAction::SellPart => {
+            ObservedState { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, parts: -SIGNED_AMOUNT, ..none }
+        }
+        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => {
+            ObservedState { bank: -SIGNED_AMOUNT, ..none }
+        }
         CustomerAction::Post | CustomerAction::PostChain => {
-            Observation { anna: -AMOUNT, shop: AMOUNT, reserved: -AMOUNT, ..none }
+            ObservedState { anna: -SIGNED_AMOUNT, shop: SIGNED_AMOUNT, reserved: -SIGNED_AMOUNT, ..none }
         }
         CustomerAction::Void | CustomerAction::Lapse => {
-            Observation { reserved: -AMOUNT, used: -AMOUNT, spent: spent_reversal, ..none }
+            ObservedState { reserved: -SIGNED_AMOUNT, used: -SIGNED_AMOUNT, spent: spent_reversal, ..none }
         }
-        CustomerAction::TakeBackPayment => {
-            Observation { anna: AMOUNT, shop: -AMOUNT, used: -AMOUNT, spent: spent_reversal, ..none }
-        }
-        CustomerAction::TakeBackPurchase => Observation {
-            anna: AMOUNT,
-            shop: -AMOUNT,
-            used: -AMOUNT,
+        CustomerAction::TakeBackPayment => ObservedState {
+            anna: SIGNED_AMOUNT,
+            shop: -SIGNED_AMOUNT,
+            used: -SIGNED_AMOUNT,
             spent: spent_reversal,
-            parts: -AMOUNT,
             ..none
         },
-        CustomerAction::TakeBackSale => Observation { anna: -AMOUNT, bank: AMOUNT, parts: AMOUNT, ..none },
+        CustomerAction::TakeBackPurchase => ObservedState {
+            anna: SIGNED_AMOUNT,
+            shop: -SIGNED_AMOUNT,
+            used: -SIGNED_AMOUNT,
+            spent: spent_reversal,
+            parts: -SIGNED_AMOUNT,
+            ..none
+        },
+        CustomerAction::TakeBackSale => {
+            ObservedState { anna: -SIGNED_AMOUNT, bank: SIGNED_AMOUNT, parts: SIGNED_AMOUNT, ..none }
+        }
         // Disbursements and repayments that are due do not count towards limits.
         CustomerAction::Lend
         | CustomerAction::LendLate
         | CustomerAction::ChargeBack
         | CustomerAction::Refund
-        | CustomerAction::TakeBackRepayment => Observation { anna: AMOUNT, ..none },
+        | CustomerAction::TakeBackRepayment => ObservedState { anna: SIGNED_AMOUNT, ..none },
         CustomerAction::Repay
         | CustomerAction::RepayLate
         | CustomerAction::Prepay
         | CustomerAction::Recover
-        | CustomerAction::SettleLoan => Observation { anna: -AMOUNT, ..none },
-        CustomerAction::PassPart => Observation { parts: -AMOUNT, ..none },
+        | CustomerAction::SettleLoan => ObservedState { anna: -SIGNED_AMOUNT, ..none },
+        CustomerAction::PassPart => ObservedState { parts: -SIGNED_AMOUNT, ..none },
         CustomerAction::OpenLine
         | CustomerAction::Charge
         | CustomerAction::Waive
@@ -632,18 +656,18 @@ fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> 
     }
 }
 
-fn run_table(topology: Topology, anna_moves: bool) {
-    for condition in CONDITIONS {
+fn run_table(topology: ShardTopology, anna_moves: bool) {
+    for condition in CUSTOMER_CONDITIONS {
         for operation in ACTIONS.iter().copied() {
-            let mut cluster = Fixture::new(topology, anna_moves);
+            let mut cluster = OperationFixture::new(topology, anna_moves);
             cluster.set_up(operation);
             if !cluster.establish_condition(condition, operation) {
                 continue;
             }
-            if topology == Topology::SplitMidway {
+            if topology == ShardTopology::SplitMidway {
                 cluster.bank.split_shard(|_| ());
             }
-            let (status, reason) = expected(operation, condition, topology);
+            let (status, reason) = expected_status_and_rule(operation, condition, topology);
             let cell =
                 format!("{operation:?}, {condition:?}, {topology:?}, Anna moves: {anna_moves}; {reason}");
             let (before, ledger) = (cluster.observe_in_yuan(condition), cluster.net_balances());
@@ -669,33 +693,33 @@ fn run_table(topology: Topology, anna_moves: bool) {
             assert!(retry_status != "created" || is_repeatable, "{cell}, again");
             assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, retry: {retry_status}");
 
-            if succeeded && condition != AccountClosed && cluster.reverse(operation, &cell) {
+            if succeeded && condition != AccountClosed && cluster.reverse_operation(operation, &cell) {
                 let residual = if operation.kind() == Resolves {
                     expected_changes(CustomerAction::Void, condition)
                 } else {
-                    Observation::default()
+                    ObservedState::default()
                 };
                 assert_eq!(cluster.observe_in_yuan(condition), before + residual, "{cell}, reversed");
                 assert_eq!(cluster.net_balances(), ledger, "{cell}, reversed for all parties");
             }
-            cluster.check(&cell);
+            cluster.assert_consistent(&cell);
         }
     }
 }
 
 #[test]
 fn every_operation_and_condition_on_one_book() {
-    run_table(Topology::OneBook, false);
+    run_table(ShardTopology::OneBook, false);
 }
 
 #[test]
 fn every_operation_and_condition_on_two_shards() {
-    run_table(Topology::TwoShards, false);
-    run_table(Topology::TwoShards, true);
+    run_table(ShardTopology::TwoShards, false);
+    run_table(ShardTopology::TwoShards, true);
 }
 
 #[test]
 fn every_operation_and_condition_across_a_split() {
-    run_table(Topology::SplitMidway, false);
-    run_table(Topology::SplitMidway, true);
+    run_table(ShardTopology::SplitMidway, false);
+    run_table(ShardTopology::SplitMidway, true);
 }

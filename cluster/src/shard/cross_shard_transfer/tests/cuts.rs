@@ -5,7 +5,7 @@ use crate::peer_request::cut::{CutRequest, InFlightTransfer};
 use crate::shard::books::cut::CutContent;
 
 /// Returns the first shard's only transfer in flight, and the second shard's clock.
-fn cut(environment: &CrossShardFixture) -> (InFlightTransfer, u64) {
+fn in_flight_and_target_clock(environment: &CrossShardFixture) -> (InFlightTransfer, u64) {
     let part = |shard| environment.shard_books(shard).cut_part(&CutRequest::default(), CutContent::Totals);
     (part(1).unwrap().in_flight[0], part(2).unwrap().clock)
 }
@@ -21,36 +21,43 @@ fn payer_and_payee_amounts(
 
 #[test]
 fn both_sides_are_reported_as_of_the_cut() {
-    let payment = plain_transfer(50, customer(1, 0), customer(2, 0), 40);
-    for mut environment in [CrossShardFixture::new(), CrossShardFixture::newest()] {
+    let payment = plain_transfer(50, customer_account_id(1, 0), customer_account_id(2, 0), 40);
+    for mut environment in [CrossShardFixture::new(), CrossShardFixture::with_newest_behaviour()] {
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&payment, 2)]);
-        let before = cut(&environment);
-        environment.step(1, 0, 1);
-        let after = cut(&environment);
-        environment.settle();
+        let before = in_flight_and_target_clock(&environment);
+        environment.run_next_step(1, 0, 1);
+        let after = in_flight_and_target_clock(&environment);
+        environment.run_pending_steps();
         assert_eq!(
             [before, after].map(|cut| payer_and_payee_amounts(&environment, cut)),
             [[40, 0, 0, 0], [40, 0, 0, 40]]
         );
     }
 
-    let mut environment = CrossShardFixture::newest();
+    let mut environment = CrossShardFixture::with_newest_behaviour();
     // A client has taken the id under which the leg would normally be posted.
     let taken = step_id(payment.id, Step::LegEnd).get();
     assert_eq!(
-        environment.reserve_on_source(2, &[plain_transfer(taken, customer(2, 1), customer(2, 2), 1)])[0].0,
+        environment.reserve_on_source(
+            2,
+            &[plain_transfer(taken, customer_account_id(2, 1), customer_account_id(2, 2), 1)]
+        )[0]
+        .0,
         Status::Created
     );
     environment
         .reserve_on_source(1, &[steps::mark_cross_shard(&with_flags(TransferFlags::PENDING, payment), 2)]);
-    environment.step(1, 0, 1);
-    let reserved = cut(&environment);
-    environment.settle();
-    let post = Transfer { pending_id: payment.id, ..plain_transfer(51, customer(1, 0), AccountId::ZERO, 30) };
+    environment.run_next_step(1, 0, 1);
+    let reserved = in_flight_and_target_clock(&environment);
+    environment.run_pending_steps();
+    let post = Transfer {
+        pending_id: payment.id,
+        ..plain_transfer(51, customer_account_id(1, 0), AccountId::ZERO, 30)
+    };
     environment.reserve_on_source(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
-    let before = cut(&environment);
-    environment.step(1, 0, 1);
-    let after = cut(&environment);
+    let before = in_flight_and_target_clock(&environment);
+    environment.run_next_step(1, 0, 1);
+    let after = in_flight_and_target_clock(&environment);
     assert_eq!(
         [reserved, before, after].map(|cut| payer_and_payee_amounts(&environment, cut)),
         [[40, 0, 40, 0], [0, 30, 40, 0], [0, 30, 0, 30]]
@@ -59,15 +66,24 @@ fn both_sides_are_reported_as_of_the_cut() {
 
 #[test]
 fn unrelated_transfer_with_the_same_id_is_not_a_credit() {
-    let mut environment = CrossShardFixture::newest();
+    let mut environment = CrossShardFixture::with_newest_behaviour();
     environment.reserve_on_source(
         3,
-        &[steps::mark_cross_shard(&plain_transfer(50, customer(3, 0), customer(2, 0), 7), 2)],
+        &[steps::mark_cross_shard(
+            &plain_transfer(50, customer_account_id(3, 0), customer_account_id(2, 0), 7),
+            2,
+        )],
     );
-    environment.settle();
+    environment.run_pending_steps();
     environment.reserve_on_source(
         1,
-        &[steps::mark_cross_shard(&plain_transfer(50, customer(1, 0), customer(2, 0), 40), 2)],
+        &[steps::mark_cross_shard(
+            &plain_transfer(50, customer_account_id(1, 0), customer_account_id(2, 0), 40),
+            2,
+        )],
     );
-    assert_eq!(payer_and_payee_amounts(&environment, cut(&environment)), [40, 0, 0, 0]);
+    assert_eq!(
+        payer_and_payee_amounts(&environment, in_flight_and_target_clock(&environment)),
+        [40, 0, 0, 0]
+    );
 }

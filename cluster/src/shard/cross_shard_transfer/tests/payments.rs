@@ -6,7 +6,7 @@ use super::*;
 fn run_payment(environment: &mut CrossShardFixture, transfer: Transfer) -> (Status, Bytes) {
     assert_eq!(
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
-        [(Status::Created, Disposition::InFlight)]
+        [(Status::Created, EventDisposition::InFlight)]
     );
     let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).copied().unwrap();
     let decisions =
@@ -21,8 +21,8 @@ fn record_count(environment: &CrossShardFixture, shard: u32) -> usize {
 
 #[test]
 fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
-    let mut environment = CrossShardFixture::newest();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let mut environment = CrossShardFixture::with_newest_behaviour();
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     let transfer = Transfer { user_data_128: 17, ..plain_transfer(50, anna, bea, 400) };
     let before = [1, 2].map(|shard| record_count(&environment, shard));
     environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]);
@@ -35,17 +35,17 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let position = environment.shard_books(1).shard().book().position(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
     // Funds in flight cannot be spent, and their id cannot be reused.
-    let too_much = plain_transfer(51, anna, customer(1, 1), 601);
+    let too_much = plain_transfer(51, anna, customer_account_id(1, 1), 601);
     assert_eq!(environment.reserve_on_source(1, &[too_much])[0].0, Status::ExceedsCredits);
-    let other = plain_transfer(50, customer(1, 1), customer(1, 2), 1);
+    let other = plain_transfer(50, customer_account_id(1, 1), customer_account_id(1, 2), 1);
     assert_eq!(environment.reserve_on_source(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
     assert_eq!(environment.shard_books(1).shard().audit().faults, Vec::<String>::new());
     assert_eq!(
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
-        [(Status::Exists, Disposition::AlreadyInFlight)]
+        [(Status::Exists, EventDisposition::AlreadyInFlight)]
     );
 
-    environment.settle();
+    environment.run_pending_steps();
     let recorded = |shard| Transfer {
         timestamp: Timestamp::ZERO,
         ..as_submitted(&environment.shard_books(shard).shard().find_record(transfer.id).unwrap().unwrap())
@@ -57,12 +57,12 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     assert_eq!(payee.credits_posted.get(), 1_400);
     assert_eq!(
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
-        [(Status::Exists, Disposition::Final)]
+        [(Status::Exists, EventDisposition::Final)]
     );
     // The payee has moved in the meantime.
     assert_eq!(
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 3)]),
-        [(Status::Exists, Disposition::Final)]
+        [(Status::Exists, EventDisposition::Final)]
     );
     let more = Transfer { amount: Amount::new(401), ..transfer };
     assert_eq!(
@@ -72,14 +72,14 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let void = Transfer { pending_id: transfer.id, id: TransferId::new(52), ..Transfer::default() };
     let void = with_flags(TransferFlags::VOID_PENDING_TRANSFER, void);
     assert_eq!(environment.reserve_on_source(1, &[void])[0].0, Status::PendingTransferNotPending);
-    environment.check(&[(1, 2, transfer)]);
+    environment.assert_balanced(&[(1, 2, transfer)]);
 }
 
 #[test]
 fn rejection_by_payee_shard_is_final_and_moves_nothing() {
-    let mut environment = CrossShardFixture::newest();
-    let (anna, missing) = (customer(1, 0), customer(2, CUSTOMERS + 7));
-    let in_dollars = customer(2, CUSTOMERS - 1);
+    let mut environment = CrossShardFixture::with_newest_behaviour();
+    let (anna, missing) = (customer_account_id(1, 0), customer_account_id(2, CUSTOMERS_PER_SHARD + 7));
+    let in_dollars = customer_account_id(2, CUSTOMERS_PER_SHARD - 1);
     let cases = [
         (plain_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
         (
@@ -93,26 +93,26 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         assert_eq!(status, first);
         assert_eq!(
             environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
-            [(on_retry, Disposition::Final)]
+            [(on_retry, EventDisposition::Final)]
         );
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
-        assert_eq!(steps::decode_step_results(&late).unwrap()[0].1, Disposition::Known);
+        assert_eq!(steps::decode_step_results(&late).unwrap()[0].1, EventDisposition::Known);
         let sent = with_flags(TransferFlags::TO_OTHER_SHARD, transfer);
         let response = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[sent]));
         assert_eq!(response, decisions);
     }
     let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 0));
-    environment.check(&[]);
+    environment.assert_balanced(&[]);
 }
 
 /// A payment that keeps failing on the payee's shard is rejected there permanently, unless it has already
 /// been credited.
 #[test]
 fn payment_is_aborted_unless_already_credited() {
-    let mut environment = CrossShardFixture::newest();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let mut environment = CrossShardFixture::with_newest_behaviour();
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     let (fails, arrives) = (plain_transfer(90, anna, bea, 400), plain_transfer(91, anna, bea, 100));
     environment
         .reserve_on_source(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]);
@@ -129,7 +129,8 @@ fn payment_is_aborted_unless_already_credited() {
     assert_eq!(environment.apply(2, kind::ABANDON_LEG_ON_TARGET, &legs), aborted);
     assert_eq!(environment.apply(2, kind::APPLY_LEG_ON_TARGET, &legs), aborted);
     environment.apply(1, kind::DECIDE_ON_SOURCE, &aborted);
-    let on_retry = [(Status::IdAlreadyFailed, Disposition::Final), (Status::Exists, Disposition::Final)];
+    let on_retry =
+        [(Status::IdAlreadyFailed, EventDisposition::Final), (Status::Exists, EventDisposition::Final)];
     assert_eq!(
         environment.reserve_on_source(
             1,
@@ -139,33 +140,33 @@ fn payment_is_aborted_unless_already_credited() {
     );
     let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 100));
-    environment.check(&[(1, 2, arrives)]);
+    environment.assert_balanced(&[(1, 2, arrives)]);
 }
 
 #[test]
 fn clients_cannot_set_cross_shard_flags() {
-    let mut environment = CrossShardFixture::newest();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let mut environment = CrossShardFixture::with_newest_behaviour();
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     for flag in [TransferFlags::TO_OTHER_SHARD, TransferFlags::FROM_OTHER_SHARD] {
-        let local = with_flags(flag, plain_transfer(70, anna, customer(1, 1), 1));
+        let local = with_flags(flag, plain_transfer(70, anna, customer_account_id(1, 1), 1));
         let across = steps::mark_cross_shard(&with_flags(flag, plain_transfer(71, anna, bea, 1)), 2);
         let valid = steps::mark_cross_shard(&plain_transfer(72 + u128::from(flag.bits()), anna, bea, 1), 2);
         let response = environment.reserve_on_source(1, &[local, across, valid]);
-        let rejected = (Status::ReservedFlag, Disposition::Final);
-        assert_eq!(response, [rejected, rejected, (Status::Created, Disposition::InFlight)]);
+        let rejected = (Status::ReservedFlag, EventDisposition::Final);
+        assert_eq!(response, [rejected, rejected, (Status::Created, EventDisposition::InFlight)]);
         let post =
             with_flags(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain_transfer(73, anna, bea, 1));
         assert_eq!(environment.reserve_on_source(1, &[post]), [rejected]);
     }
-    environment.settle();
-    environment.check(&[]);
+    environment.run_pending_steps();
+    environment.assert_balanced(&[]);
 }
 
 /// The initiator is stored with the record, which is only written once the other shard has decided.
 #[test]
 fn history_records_payment_initiator() {
-    let mut environment = CrossShardFixture::newest();
-    let (anna, bea) = (customer(1, 0), customer(2, 0));
+    let mut environment = CrossShardFixture::with_newest_behaviour();
+    let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
         let initiator = crate::shard::books::grants::CallerEntry::encode(0, name);
         environment.apply(1, kind::SET_CALLER, &initiator);
@@ -176,14 +177,14 @@ fn history_records_payment_initiator() {
     environment
         .shard_books(1)
         .cross_shard_transfers()
-        .pages()
+        .to_checkpoint_pages()
         .iter()
         .for_each(|page| restored.restore(page).unwrap());
     restored
         .restore_initiators(environment.shard_books(1).cross_shard_transfers().initiators().all().to_vec());
     let names = |crossings: &CrossShardTable| {
         let name = |open: &crate::shard::cross_shard_transfer::table::CrossShardTransfer| {
-            crossings.initiators().name(open.initiator()).to_owned()
+            crossings.initiators().name(open.initiator_index()).to_owned()
         };
         crossings.iter().map(name).collect::<Vec<_>>()
     };

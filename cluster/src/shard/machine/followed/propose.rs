@@ -44,7 +44,7 @@ impl FollowedEntries {
                 return None;
             }
             let (timestamp, length) = (bytes.get_u64_le(), usize::try_from(bytes.get_u32_le()).ok()?);
-            if bytes.len() < length || entry_batch::origin(&bytes) == EntryBatchOrigin::Own {
+            if bytes.len() < length || entry_batch::entry_batch_origin(&bytes) == EntryBatchOrigin::Own {
                 return None;
             }
             entries.push(EntryBatch { timestamp, body: bytes.split_to(length) });

@@ -2,7 +2,7 @@
 //! reversals, and close days in small chunks while other clients keep running. Each event is retried under
 //! its own id until it gets a response.
 
-use super::{CNY, GatewayCalls, SimClient, lock};
+use super::{CNY_LEDGER, GatewayCalls, SimClient, lock_ignoring_poison};
 use crate::sim_cluster::first_day;
 use fen_api::{replies, wire};
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -65,7 +65,7 @@ fn product() -> Product {
         ..SpecifiedTerms::default()
     };
     let penalty_multiple = Percent::new(3, 2);
-    Product { id: PRODUCT, ledger: CNY, terms, penalty_multiple, collects: true, ..Product::default() }
+    Product { id: PRODUCT, ledger: CNY_LEDGER, terms, penalty_multiple, collects: true, ..Product::default() }
 }
 
 impl Lender {
@@ -80,7 +80,7 @@ impl Lender {
         self.submit(LoanCommand::PutProduct(Box::new(product()))).await;
         self.close_days(first_day().get() - 1).await;
         for _operation in 0..operations {
-            let pause = self.client.rng.delay(0, 600);
+            let pause = self.client.rng.random_duration(0, 600);
             tokio::time::sleep(pause).await;
             if self.client.rng.chance(250_000) {
                 let days = i32::try_from(self.client.rng.between(0, 20)).unwrap_or(0);
@@ -100,7 +100,7 @@ impl Lender {
     async fn open_accounts(&mut self) {
         let account = |number| Account {
             id: self.borrower(number),
-            ledger: CNY,
+            ledger: CNY_LEDGER,
             code: Code::new(1),
             flags: if number % 2 == 0 {
                 AccountFlags::NONE
@@ -125,7 +125,10 @@ impl Lender {
         if let Some(reply) = replies::loan_reply(&command, &reply) {
             return reply;
         }
-        self.client.context.trace.fail(&format!("the reply does not match the loan command: {reply:?}"));
+        self.client
+            .context
+            .trace
+            .record_failure(&format!("the reply does not match the loan command: {reply:?}"));
         std::future::pending().await
     }
 
@@ -138,15 +141,15 @@ impl Lender {
             let LoanReply::DayEnd(step) = self.submit(command).await else { return };
             let responded_ms = self.client.context.trace.elapsed_ms();
             let reading = DateReading { requested_ms, responded_ms, date: step.business_date };
-            lock(&self.client.context.history).dates.push(reading);
+            lock_ignoring_poison(&self.client.context.history).dates.push(reading);
             self.business_date = self.business_date.max(step.business_date);
             if step.is_done {
                 if step.outcome.status == LoanStatus::Created {
-                    self.client.context.trace.cover("business day closed");
+                    self.client.context.trace.record_coverage("business day closed");
                 }
                 return;
             }
-            self.client.context.trace.cover("business day closed in several chunks");
+            self.client.context.trace.record_coverage("business day closed in several chunks");
         }
     }
 
@@ -154,7 +157,7 @@ impl Lender {
         let count = self.client.rng.between(1, 3);
         let commands: Vec<LoanOrder> = (0..count).map(|_| self.random_event()).collect();
         let first = {
-            let mut history = lock(&self.client.context.history);
+            let mut history = lock_ignoring_poison(&self.client.context.history);
             let first = history.loans.len();
             history.loans.extend(
                 commands.iter().map(|order| SubmittedLoanEvent { order: order.clone(), outcome: None }),
@@ -162,7 +165,7 @@ impl Lender {
             first
         };
         let LoanReply::Orders(outcomes) = self.submit(LoanCommand::Orders(commands)).await else { return };
-        let mut history = lock(&self.client.context.history);
+        let mut history = lock_ignoring_poison(&self.client.context.history);
         for (submitted, outcome) in history.loans[first..].iter_mut().zip(outcomes) {
             submitted.outcome = Some(outcome);
         }
@@ -190,14 +193,14 @@ impl Lender {
             self.loans.push(SimLoan { id, account, events: Vec::new() });
             return order(id, LoanAction::Disburse(opening));
         }
-        let index = rng.index(self.loans.len());
+        let index = rng.random_index(self.loans.len());
         let loan = &mut self.loans[index];
         let amount = Amount::new(u128::from(rng.between(1, 300_000)));
         let operation = match rng.below(8) {
             0 => LoanAction::Prepay { account_id: loan.account, amount },
             1 => LoanAction::Charge { kind: ChargeKind::Fee, amount, due_on: self.business_date },
             2 if !loan.events.is_empty() => {
-                let event_id = loan.events.swap_remove(rng.index(loan.events.len()));
+                let event_id = loan.events.swap_remove(rng.random_index(loan.events.len()));
                 LoanAction::Reverse { event_id }
             }
             _repayment => LoanAction::Repay { account_id: loan.account, amount, in_advance: None },

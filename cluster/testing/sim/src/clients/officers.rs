@@ -1,7 +1,7 @@
 //! Two security officers who grant and revoke roles while other clients pay. They record each period in which
 //! a payer had no access: a payment requested and completed within it must not have been allowed.
 
-use super::{CNY, GatewayCalls, SimClient, lock};
+use super::{CNY_LEDGER, GatewayCalls, SimClient, lock_ignoring_poison};
 use fen_access::access::{AccessCommand, Scope};
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Role};
@@ -47,7 +47,7 @@ impl SecurityOfficers {
             officers.change(grant(payer_principal(payer), Role::Teller, Scope::default())).await;
         }
         if let Err(reason) = officers.send_as("sun", &AccessControlRequest::Close).await {
-            officers.client.context.trace.fail(&format!("failed to enforce grants: {reason}"));
+            officers.client.context.trace.record_failure(&format!("failed to enforce grants: {reason}"));
         }
         officers
     }
@@ -55,12 +55,12 @@ impl SecurityOfficers {
     /// Makes the given number of role changes, then restores every payer's access.
     pub async fn run(mut self, changes: u64) {
         for _change in 0..changes {
-            tokio::time::sleep(self.client.rng.delay(100, 1_500)).await;
+            tokio::time::sleep(self.client.rng.random_duration(100, 1_500)).await;
             let payer = self.client.rng.between(1, self.payers);
             let ledger = |ledger| Scope { ledgers: [ledger].into(), ..Scope::default() };
             let (command, may_pay) = match self.client.rng.below(4) {
                 0 => (grant(payer_principal(payer), Role::Teller, Scope::default()), true),
-                1 => (grant(payer_principal(payer), Role::Teller, ledger(CNY.get())), true),
+                1 => (grant(payer_principal(payer), Role::Teller, ledger(CNY_LEDGER.get())), true),
                 2 => (grant(payer_principal(payer), Role::Teller, ledger(USD)), false),
                 _revoke => (AccessCommand::Revoke { principal: payer_principal(payer), role: None }, false),
             };
@@ -81,11 +81,11 @@ impl SecurityOfficers {
         let trace = self.client.context.trace.clone();
         if may_pay && let Some(from_ms) = self.barred_since.remove(&payer) {
             let period = BarredPeriod { payer, from_ms, until_ms: trace.elapsed_ms() };
-            lock(&self.client.context.history).barred.push(period);
+            lock_ignoring_poison(&self.client.context.history).barred.push(period);
         }
         self.change(command).await;
         if !may_pay {
-            trace.cover("payer's role revoked");
+            trace.record_coverage("payer's role revoked");
             self.barred_since.entry(payer).or_insert_with(|| trace.elapsed_ms());
         }
     }
@@ -104,15 +104,16 @@ impl SecurityOfficers {
         let proposal =
             proposals.into_iter().map(|view| view.proposal).find(|candidate| Some(candidate.id) == id);
         let Some(proposal) = proposal else {
-            return self
-                .client
+            return self.client.context.trace.record_failure(&format!(
+                "the role change was neither applied nor proposed: {pending_message}"
+            ));
+        };
+        let approval = AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() };
+        if let Err(reason) = self.send_as("wu", &approval).await {
+            self.client
                 .context
                 .trace
-                .fail(&format!("the role change was neither applied nor proposed: {pending_message}"));
-        };
-        let approval = AccessControlRequest::Release { id: proposal.id, hash: proposal.hash() };
-        if let Err(reason) = self.send_as("wu", &approval).await {
-            self.client.context.trace.fail(&format!("failed to approve proposal {}: {reason}", proposal.id));
+                .record_failure(&format!("failed to approve proposal {}: {reason}", proposal.id));
         }
     }
 

@@ -4,7 +4,7 @@
 //! File execution blocks on its requests, so it runs on its own thread. That thread and the simulated cluster
 //! never run at the same time: each waits for the other, so the seed alone determines the run.
 
-use super::{CNY, GatewayCalls, SimClient, SubmittedTransfer, lock};
+use super::{CNY_LEDGER, GatewayCalls, SimClient, SubmittedTransfer, lock_ignoring_poison};
 use crate::sim_cluster::first_day;
 use fen_api::{batches, records, wire};
 use fen_book::payment_files::{
@@ -174,7 +174,7 @@ impl PayrollClient {
     /// Sends the given number of files sequentially. Each is resubmitted once after it completes.
     pub async fn run(mut self, files: u64) {
         for number in 0..files {
-            let pause = self.client.rng.delay(0, 5_000);
+            let pause = self.client.rng.random_duration(0, 5_000);
             tokio::time::sleep(pause).await;
             self.send(&format!("file {number} of {}", self.client.number)).await;
         }
@@ -188,8 +188,11 @@ impl PayrollClient {
         let mut text = "id,act,debit_account,credit_account,amount,currency\n".to_owned();
         for item in 0..self.client.rng.between(1, 12) {
             let payee = self.client.random_customer();
-            let payer =
-                if self.client.rng.chance(300_000) { super::BANK } else { self.client.random_customer() };
+            let payer = if self.client.rng.chance(300_000) {
+                super::BANK_ACCOUNT
+            } else {
+                self.client.random_customer()
+            };
             let amount = self.client.rng.between(1, 300);
             writeln!(text, "{item},transfer,{},{},{amount}.0,CNY", payer.get(), payee.get())
                 .expect("writing to a string cannot fail");
@@ -211,7 +214,7 @@ impl PayrollClient {
             content: Sha256::digest(text.as_bytes()).into(),
             items: checked.items,
             sum: Amount::new(checked.minor),
-            ledger: CNY,
+            ledger: CNY_LEDGER,
             submitted_by: "a client".to_owned(),
             ..BatchFile::default()
         };
@@ -223,10 +226,10 @@ impl PayrollClient {
         if first != resubmitted {
             let message =
                 format!("{message_id} finished with {first:?}, but with {resubmitted:?} when resubmitted");
-            self.client.context.trace.fail(&message);
+            self.client.context.trace.record_failure(&message);
         }
         let done = CompletedFile { key: file.key, items: file.items, progress: first };
-        lock(&self.client.context.history).files.push(done);
+        lock_ignoring_poison(&self.client.context.history).files.push(done);
     }
 
     /// Registers and executes the file, restarting after each interruption until it completes.
@@ -239,24 +242,24 @@ impl PayrollClient {
         loop {
             let registered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
             let Some(entry) = registered.entry else {
-                self.client
-                    .context
-                    .trace
-                    .fail(&format!("the payment file was not registered: {}", registered.outcome.status));
+                self.client.context.trace.record_failure(&format!(
+                    "the payment file was not registered: {}",
+                    registered.outcome.status
+                ));
                 return std::future::pending().await;
             };
             match self.execute_file(text, *entry, &outcomes.0).await {
                 Some(Ok(finished)) if finished.state.has_ended() => {
-                    self.client.context.trace.cover("payment file completed");
+                    self.client.context.trace.record_coverage("payment file completed");
                     return finished.progress;
                 }
                 Some(finished) => self
                     .client
                     .context
                     .trace
-                    .fail(&format!("the payment file ended unexpectedly: {finished:?}")),
+                    .record_failure(&format!("the payment file ended unexpectedly: {finished:?}")),
                 None => {
-                    self.client.context.trace.cover("payment file interrupted");
+                    self.client.context.trace.record_coverage("payment file interrupted");
                     if self.client.rng.chance(500_000) {
                         outcomes.delete();
                     }
@@ -351,7 +354,7 @@ impl PayrollClient {
             .await;
         let results = records::unpack_results(&reply.results).unwrap_or_default();
         let responded_ms = self.client.context.trace.elapsed_ms();
-        let mut history = lock(&self.client.context.history);
+        let mut history = lock_ignoring_poison(&self.client.context.history);
         for (index, result) in indices.iter().zip(&results) {
             history.transfers[*index].response.get_or_insert((responded_ms, *result));
         }
@@ -367,7 +370,7 @@ impl PayrollClient {
     /// Records the transfers in the history and returns their indices.
     fn record_transfers(&self, transfers: &[Transfer]) -> Vec<usize> {
         let requested_ms = self.client.context.trace.elapsed_ms();
-        let mut history = lock(&self.client.context.history);
+        let mut history = lock_ignoring_poison(&self.client.context.history);
         let mut index_of = |transfer: &Transfer| {
             let existing =
                 history.transfers.iter().position(|submitted| submitted.transfer.id == transfer.id);
@@ -388,16 +391,16 @@ impl PayrollClient {
 
     /// Simulates a last command that may still be in flight when the file is interrupted.
     fn orphan_command(&mut self, transfers: Vec<Transfer>) {
-        let node = self.client.rng.index(lock(&self.client.context.endpoints).len());
-        let endpoint = lock(&self.client.context.endpoints)[node].clone();
+        let node = self.client.rng.random_index(lock_ignoring_poison(&self.client.context.endpoints).len());
+        let endpoint = lock_ignoring_poison(&self.client.context.endpoints)[node].clone();
         let Some(endpoint) = endpoint.filter(|_| self.client.rng.chance(700_000)) else { return };
         self.record_transfers(&transfers);
-        self.client.context.trace.cover("payment file command delayed");
+        self.client.context.trace.record_coverage("payment file command delayed");
         self.orphaned.push(tokio::spawn(async move {
             let call = endpoint.gateway.submit_packed(pack_batch(&transfers));
             tokio::select! {
                 biased;
-                () = endpoint.disk_session.ended() => {}
+                () = endpoint.disk_session.wait_until_ended() => {}
                 _result = tokio::time::timeout(ORPHAN_TIMEOUT, call) => {}
             }
         }));
@@ -412,7 +415,7 @@ fn pack_batch(transfers: &[Transfer]) -> wire::PackedBatch {
 impl SimClient {
     /// Returns a random customer account on any shard.
     fn random_customer(&mut self) -> AccountId {
-        let shard = self.rng.index(self.context.accounts_by_shard.len());
+        let shard = self.rng.random_index(self.context.accounts_by_shard.len());
         self.random_account_on(shard)
     }
 }

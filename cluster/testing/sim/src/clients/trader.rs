@@ -5,7 +5,7 @@
 //! it.
 
 use super::lender::Lender;
-use super::{GatewayCalls, SimClient, lock, status_of};
+use super::{GatewayCalls, SimClient, decode_transfer_status, lock_ignoring_poison};
 use crate::sim_cluster::first_day;
 use fen_api::{records, replies, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
@@ -77,7 +77,7 @@ impl Trader {
             self.pay(self.account(0), self.account(firm)).await;
         }
         for _operation in 0..operations {
-            let pause = self.lender.client.rng.delay(0, 400);
+            let pause = self.lender.client.rng.random_duration(0, 400);
             tokio::time::sleep(pause).await;
             let (first_firm, other_firm) = (self.random_firm(), self.random_firm());
             match self.lender.client.rng.below(16) {
@@ -128,7 +128,7 @@ impl Trader {
         };
         let accounts: Vec<Account> = ids.iter().enumerate().map(account).collect();
         self.lender.client.open(&accounts).await;
-        lock(&self.lender.client.context.history).trade.accounts.extend(ids);
+        lock_ignoring_poison(&self.lender.client.context.history).trade.accounts.extend(ids);
     }
 
     async fn pay(&mut self, payer: AccountId, payee: AccountId) {
@@ -143,7 +143,7 @@ impl Trader {
             ..Transfer::default()
         };
         let index = {
-            let mut history = lock(&client.context.history);
+            let mut history = lock_ignoring_poison(&client.context.history);
             history.trade.payments.push(FirmPayment { transfer, status: None });
             history.trade.payments.len() - 1
         };
@@ -156,8 +156,8 @@ impl Trader {
             })
             .await;
         let results = records::unpack_results(&reply.results).unwrap_or_default();
-        let status = results.first().and_then(|result| status_of(*result));
-        lock(&client.context.history).trade.payments[index].status = status;
+        let status = results.first().and_then(|result| decode_transfer_status(*result));
+        lock_ignoring_poison(&client.context.history).trade.payments[index].status = status;
     }
 
     /// Sets a random spending rule that limits a firm's payees, amounts and number of payments, or removes
@@ -211,7 +211,7 @@ impl Trader {
                 .client
                 .context
                 .trace
-                .fail(&format!("unexpected reply to an agreement command: {reply:?}"));
+                .record_failure(&format!("unexpected reply to an agreement command: {reply:?}"));
         }
         statuses.unwrap_or_default()
     }
@@ -219,7 +219,7 @@ impl Trader {
     /// Sends receivable commands and updates the holdings from the results.
     async fn submit_receivable_commands(&mut self, commands: Vec<(AccountId, ReceivableOrder)>) {
         let first = {
-            let mut history = lock(&self.lender.client.context.history);
+            let mut history = lock_ignoring_poison(&self.lender.client.context.history);
             let first = history.trade.claims.len();
             let submitted = commands
                 .iter()
@@ -231,7 +231,8 @@ impl Trader {
             commands.iter().cloned().map(|(debtor, order)| (debtor, AgreementAction::Receivable(order)));
         let statuses = self.submit_agreements(operations.collect()).await;
         for (index, ((debtor, order), status)) in commands.into_iter().zip(statuses).enumerate() {
-            lock(&self.lender.client.context.history).trade.claims[first + index].status = Some(status);
+            lock_ignoring_poison(&self.lender.client.context.history).trade.claims[first + index].status =
+                Some(status);
             let is_applied = matches!(
                 status,
                 AgreementStatus::Receivable(ReceivableStatus::Created | ReceivableStatus::Exists)
@@ -285,7 +286,7 @@ impl Trader {
             if holdings.is_empty() {
                 return;
             }
-            let ((claim, holder), amount) = holdings[self.lender.client.rng.index(holdings.len())];
+            let ((claim, holder), amount) = holdings[self.lender.client.rng.random_index(holdings.len())];
             let (other_firm, to) = (self.random_firm(), self.random_firm());
             let factor = self.account(0);
             let client = &mut self.lender.client;

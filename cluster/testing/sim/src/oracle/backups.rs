@@ -2,7 +2,7 @@
 //! cross-shard transfers are completed, no money is lost or duplicated.
 
 use crate::sim_cluster::ClientEndpoint;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use bytes::Bytes;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::{records, wire};
@@ -12,7 +12,7 @@ use fen_cluster::gateway::backup_check::open_in_memory;
 use fen_cluster::shard::books::ShardLedger;
 use fen_cluster::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
 use fen_cluster::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use std::collections::BTreeMap;
 use tonic::Request;
 use zerocopy::IntoBytes;
@@ -21,14 +21,14 @@ use zerocopy::IntoBytes;
 const STEPS_MAX: usize = 100_000;
 
 /// Takes a snapshot on one node and checks it. Returns the reason if no snapshot could be taken.
-pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<(), String> {
+pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &RunTrace) -> Result<(), String> {
     let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
-    let books = open_in_memory(gateway, &snapshot, Release::NEXT.behaviour).await?;
-    trace.cover("backup restored");
+    let books = open_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour).await?;
+    trace.record_coverage("backup restored");
     if !snapshot.faults.is_empty() {
-        trace.fail(&format!("the backup reports ledger errors: {:?}", snapshot.faults));
+        trace.record_failure(&format!("the backup reports ledger errors: {:?}", snapshot.faults));
     }
     check_restored(books, trace);
     Ok(())
@@ -36,7 +36,7 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<
 
 /// Completes the in-flight transfers in these ledgers, which are all from one point in time, and checks their
 /// totals.
-pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
+pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &RunTrace) {
     // Locating customers who have moved requires the cluster directory, which is not consulted here.
     if shards.iter().any(|books| books.slot_ownership().is_some()) {
         return;
@@ -45,7 +45,7 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
         for _step in 0..STEPS_MAX {
             let Some((_, transfer)) = shards[source].due_after(0, 1).pop() else { break };
             if let Err(fault) = advance_cross_shard_transfer(&mut shards, source, &transfer) {
-                return trace.fail(&format!("restored backup: {fault}"));
+                return trace.record_failure(&format!("restored backup: {fault}"));
             }
         }
     }
@@ -58,12 +58,12 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
             sum.1 += account.credits_posted.get();
         }
         for fault in books.shard().audit().faults {
-            trace.fail(&format!("restored backup: {fault}"));
+            trace.record_failure(&format!("restored backup: {fault}"));
         }
     }
     for (account, (debits, credits)) in sums {
         if debits != credits {
-            trace.fail(&format!(
+            trace.record_failure(&format!(
                 "restored backup: clearing account {account:?} was debited {debits} and credited \
                  {credits}"
             ));

@@ -5,8 +5,8 @@
 //! payer whose role was revoked on all shards was denied every request that was sent and completed before the
 //! role was restored.
 
-use crate::clients::{CNY, History, status_of};
-use crate::trace::Trace;
+use crate::clients::{CNY_LEDGER, ClientHistory, decode_transfer_status};
+use crate::trace::RunTrace;
 use fen_book::command::kind;
 use fen_cluster::shard::books::{WRONG_SHARD, parse_rejection};
 use fen_cluster::shard::cross_shard_transfer::steps;
@@ -58,7 +58,8 @@ impl GrantReader {
         self.is_closed |= update["is_closed"] == true;
         let permits_payment = |role: &Value| {
             let ledgers = role["scope"]["ledgers"].as_array();
-            let is_in_scope = ledgers.is_none_or(|ledgers| ledgers.iter().any(|ledger| *ledger == CNY.get()));
+            let is_in_scope =
+                ledgers.is_none_or(|ledgers| ledgers.iter().any(|ledger| *ledger == CNY_LEDGER.get()));
             is_in_scope && PAYMENT_ROLES.iter().any(|payment_role| role["role"] == *payment_role)
         };
         for changed in update["changed"].as_array().into_iter().flatten() {
@@ -69,7 +70,7 @@ impl GrantReader {
 }
 
 /// Checks the responses that payers received while their role was revoked.
-pub fn check_revoked_payers(trace: &Trace, history: &History) {
+pub fn check_revoked_payers(trace: &RunTrace, history: &ClientHistory) {
     for revocation in &history.barred {
         let payer_requests = history
             .transfers
@@ -78,10 +79,10 @@ pub fn check_revoked_payers(trace: &Trace, history: &History) {
         for request in payer_requests.filter(|request| request.requested_ms > revocation.from_ms) {
             let Some((responded_ms, result)) = request.response else { continue };
             if responded_ms < revocation.until_ms {
-                trace.fail(&format!(
+                trace.record_failure(&format!(
                     "payer {} had no role but received {:?} for {}",
                     revocation.payer,
-                    status_of(result),
+                    decode_transfer_status(result),
                     request.transfer.id
                 ));
             }

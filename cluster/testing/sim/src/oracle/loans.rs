@@ -3,10 +3,10 @@
 //!
 //! The audit of every replica checks that loans agree with the control accounts and with their own events.
 
-use crate::clients::History;
+use crate::clients::ClientHistory;
 use crate::oracle::shadow_book::{AppliedCommand, ReplayedLog};
-use crate::oracle::trail::Trail;
-use crate::trace::Trace;
+use crate::oracle::trail::TransferTrail;
+use crate::trace::RunTrace;
 use fen_api::{replies, wire};
 use fen_book::command::kind;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -17,20 +17,21 @@ use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The outcomes that the shards' ledgers returned for each event, including retries.
-type Outcomes = BTreeMap<EventId, Vec<Outcome<LoanStatus>>>;
+type LoanOutcomesByEvent = BTreeMap<EventId, Vec<Outcome<LoanStatus>>>;
 
 /// Compares the clients' responses with the outcomes from the shadow books of all shards.
-pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, ReplayedLog>) {
-    let mut outcomes = Outcomes::new();
+pub fn check_loans(trace: &RunTrace, history: &ClientHistory, shards: &BTreeMap<u32, ReplayedLog>) {
+    let mut outcomes = LoanOutcomesByEvent::new();
     for (shard, replay) in shards {
         collect_outcomes(trace, *shard, &replay.commands, &mut outcomes);
     }
     let dates: BTreeSet<_> = shards.values().map(|replay| replay.date).collect();
     if dates.len() > 1 {
-        trace.fail(&format!("the shards have different business dates: {dates:?}"));
+        trace.record_failure(&format!("the shards have different business dates: {dates:?}"));
     }
     for request in &history.loans {
-        let fail = |message: &str| trace.fail(&format!("loan event {}: {message}", request.order.id));
+        let fail =
+            |message: &str| trace.record_failure(&format!("loan event {}: {message}", request.order.id));
         let Some(response) = request.outcome else {
             fail("never received a response");
             continue;
@@ -40,13 +41,13 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
             recorded.iter().filter(|outcome| outcome.status == LoanStatus::Created).collect();
         match (response.status, &created[..]) {
             (LoanStatus::Created | LoanStatus::Exists, [once]) if once.timestamp == response.timestamp => {
-                trace.cover("loan event applied");
+                trace.record_coverage("loan event applied");
             }
             (LoanStatus::Created | LoanStatus::Exists, []) => fail("acknowledged but lost"),
             (LoanStatus::Created | LoanStatus::Exists, [_]) => fail("applied with a different timestamp"),
             (_, [_, _, ..]) => fail("applied more than once"),
             (_, [_]) => fail("rejected but applied"),
-            (_, []) if recorded.contains(&response) => trace.cover("loan event rejected"),
+            (_, []) if recorded.contains(&response) => trace.record_coverage("loan event rejected"),
             (_, []) => fail(&format!("the client received {:?}, which no ledger returned", response.status)),
         }
     }
@@ -54,7 +55,12 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
 }
 
 /// Collects the outcomes that one shard's ledger returned.
-fn collect_outcomes(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut Outcomes) {
+fn collect_outcomes(
+    trace: &RunTrace,
+    shard: u32,
+    applied: &[AppliedCommand],
+    outcomes: &mut LoanOutcomesByEvent,
+) {
     let mut date = BusinessDate::default();
     for applied in applied.iter().filter(|applied| applied.kind == kind::LOANS) {
         let command = LoanCommand::decode(&applied.body).ok();
@@ -74,28 +80,28 @@ fn collect_outcomes(trace: &Trace, shard: u32, applied: &[AppliedCommand], outco
                 if step.business_date < date
                     || (step.is_done && step.outcome.status == LoanStatus::Created && !advances)
                 {
-                    trace.fail(&format!("shard {shard}: a day was closed twice or out of order"));
+                    trace.record_failure(&format!("shard {shard}: a day was closed twice or out of order"));
                 }
                 date = step.business_date;
             }
             Some(_) => {}
-            None => trace.fail(&format!("shard {shard}: cannot decode a loan response")),
+            None => trace.record_failure(&format!("shard {shard}: cannot decode a loan response")),
         }
     }
 }
 
 /// Checks that the business date never goes backwards, whichever node is queried.
-fn check_dates(trace: &Trace, history: &History) {
+fn check_dates(trace: &RunTrace, history: &ClientHistory) {
     for (index, later) in history.dates.iter().enumerate() {
         let earlier = history.dates[..index].iter();
         if earlier.filter(|read| read.responded_ms < later.requested_ms).any(|read| read.date > later.date) {
-            trace.fail(&format!("the business date went back to {:?}", later.date));
+            trace.record_failure(&format!("the business date went back to {:?}", later.date));
         }
     }
 }
 
 /// Checks each file's totals against the outcomes of its transfers.
-pub fn check_files(trace: &Trace, history: &History, trail: &Trail) {
+pub fn check_files(trace: &RunTrace, history: &ClientHistory, trail: &TransferTrail) {
     for file in &history.files {
         let requests = history.transfers.iter().zip(&trail.posted);
         let posted_requests = requests
@@ -107,7 +113,7 @@ pub fn check_files(trace: &Trace, history: &History, trail: &Trail) {
             || progress.taken_sum.get() != amounts.iter().sum::<u128>()
             || progress.taken + progress.refused != file.items
         {
-            trace.fail(&format!(
+            trace.record_failure(&format!(
                 "a file of {} items reports {progress:?}, but {posted_count} transfers were posted",
                 file.items
             ));

@@ -5,12 +5,12 @@
 //! payments. Spending rules are checked against the payments in the shards' logs without using the production
 //! code that enforces them.
 
-use crate::clients::History;
+use crate::clients::ClientHistory;
 use crate::clients::trader::{SubmittedReceivableCommand, TradeHistory};
 use crate::oracle::shadow_book::AppliedCommand;
 use crate::oracle::{INSPECT_TIMEOUT, shard_of_account};
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::agreement::status::AgreementStatus;
@@ -44,12 +44,12 @@ impl ReceivableState {
     /// Returns the minimum and maximum that a bank account can have earned from the receivables that passed
     /// through it. With several shards, a part earns nothing if its debtor is on another shard, and a shard
     /// split can cause that between any two of its assignments.
-    fn gain_of(&self, account: AccountId, sim_cluster: &SimCluster) -> (i128, i128) {
+    fn account_gain_range(&self, account: AccountId, sim_cluster: &SimCluster) -> (i128, i128) {
         if !self.bank_accounts.contains(&account) {
             return (0, 0);
         }
         let has_one_shard = sim_cluster.shards == 1;
-        let gain_range = if sim_cluster.has_split { losses_and_gains_of } else { gain_of };
+        let gain_range = if sim_cluster.has_split { losses_and_gains_of } else { receivable_gain_range };
         let gains = self.claims.values().map(|claim| gain_range(claim, account));
         gains.fold((0, 0), |(min_gain, max_gain), (low, high)| {
             if has_one_shard {
@@ -63,7 +63,7 @@ impl ReceivableState {
 
 /// Returns the range of proceeds from parts of a receivable in excess of their cost. Parts that are still
 /// held have earned some of their discount.
-fn gain_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
+fn receivable_gain_range(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     let held = claim.holdings.iter().filter(|holding| holding.account_id == holder);
     let held: i128 = held.map(|holding| signed(holding.amount)).sum();
@@ -96,7 +96,7 @@ fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128
 }
 
 /// Checks the recorded trades against the ledger, as read from one replica of each shard.
-pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
+pub async fn check_receivables(sim_cluster: &SimCluster, history: &ClientHistory) {
     let (trace, trade) = (&sim_cluster.trace, &history.trade);
     if trade.accounts.is_empty() {
         return;
@@ -107,15 +107,17 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
         match payment.status {
             Some(Status::Created | Status::Exists) => add_to_posted_sums(&mut balances, &payment.transfer),
             Some(rejected) if is_rule_violation(rejected) => {
-                trace.cover("payment rejected by a spending rule");
+                trace.record_coverage("payment rejected by a spending rule");
             }
             Some(_rejected) => {}
-            None => trace.fail(&format!("payment {} never received a response", payment.transfer.id)),
+            None => {
+                trace.record_failure(&format!("payment {} never received a response", payment.transfer.id))
+            }
         }
     }
     for claim in state.claims.values() {
         if let Err(message) = replay_receivable(claim, &mut balances, trace) {
-            trace.fail(&format!("receivable {}: {message}: {claim:?}", claim.id));
+            trace.record_failure(&format!("receivable {}: {message}: {claim:?}", claim.id));
         }
     }
     for account in &trade.accounts {
@@ -125,7 +127,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
         let excess =
             |actual_sum: u128, expected_sum: u128| i128::try_from(actual_sum.checked_sub(expected_sum)?).ok();
         // Income is debited from the buying account, and a loss is credited to it.
-        let (min_gain, max_gain) = state.gain_of(*account, sim_cluster);
+        let (min_gain, max_gain) = state.account_gain_range(*account, sim_cluster);
         let earned = excess(actual_sum.0, expected_sum.0)
             .zip(excess(actual_sum.1, expected_sum.1))
             .map(|(gain, loss)| gain - loss);
@@ -136,7 +138,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
             {
                 trace.log(&format!("receivable {claim}: {assignment:?}"));
             }
-            trace.fail(&format!(
+            trace.record_failure(&format!(
                 "balances and receivables diverge: {account} should have {paid:?} and have earned \
                  {min_gain} to {max_gain}, but has {actual:?}"
             ));
@@ -144,7 +146,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
     }
     for request in &trade.claims {
         if let Err(message) = check_response(request, &state) {
-            trace.fail(&format!("{message}: {request:?}"));
+            trace.record_failure(&format!("{message}: {request:?}"));
         }
     }
 }
@@ -192,7 +194,7 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
         let Ok(Ok((balances, bank_accounts, claims))) =
             tokio::time::timeout(INSPECT_TIMEOUT, inspection).await
         else {
-            sim_cluster.trace.fail(&format!("cannot inspect shard {shard}"));
+            sim_cluster.trace.record_failure(&format!("cannot inspect shard {shard}"));
             continue;
         };
         state.balances.extend(balances);
@@ -203,7 +205,7 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
                     new.insert(claim);
                 }
                 Entry::Occupied(_) => {
-                    sim_cluster.trace.fail(&format!("receivable {id} is held on two shards"));
+                    sim_cluster.trace.record_failure(&format!("receivable {id} is held on two shards"));
                 }
             }
         }
@@ -212,7 +214,11 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
 }
 
 /// Replays a receivable's assignments and their payments. Returns a description of any inconsistency.
-fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &Trace) -> Result<(), String> {
+fn replay_receivable(
+    claim: &ReceivableView,
+    balances: &mut PostedSums,
+    trace: &RunTrace,
+) -> Result<(), String> {
     let mut held: BTreeMap<AccountId, u128> = BTreeMap::new();
     let mut paid = 0;
     for assignment in &claim.handovers {
@@ -220,7 +226,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
             return Err("a payment never completed".to_owned());
         }
         if assignment.has_failed {
-            trace.cover("receivable assignment failed because its payment was rejected");
+            trace.record_coverage("receivable assignment failed because its payment was rejected");
             continue;
         }
         let amount = assignment.amount.get();
@@ -233,7 +239,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
         } else {
             *held.entry(assignment.to).or_default() += amount;
         }
-        trace.cover(match assignment.how {
+        trace.record_coverage(match assignment.how {
             How::Confirmed => "receivable confirmed",
             How::Passed => "receivable partly assigned",
             How::Sold => "receivable partly sold",
@@ -306,12 +312,17 @@ struct SpendingRuleChecker<'a> {
 }
 
 /// Checks every payment in a shard's log against the payer's spending rule at that time.
-pub fn check_spending_rules(trace: &Trace, directory: &Directory, shard: u32, commands: &[AppliedCommand]) {
+pub fn check_spending_rules(
+    trace: &RunTrace,
+    directory: &Directory,
+    shard: u32,
+    commands: &[AppliedCommand],
+) {
     let mut reader =
         SpendingRuleChecker { shard, directory, rules: BTreeMap::new(), in_flight: BTreeMap::new() };
     for command in commands {
         if let Err(message) = reader.read(command) {
-            trace.fail(&format!("shard {shard}: {message}"));
+            trace.record_failure(&format!("shard {shard}: {message}"));
         }
     }
 }
@@ -325,14 +336,17 @@ impl SpendingRuleChecker<'_> {
                 let results = records::unpack_results(&command.response).unwrap_or_default();
                 let done = transfers.iter().zip(results);
                 let mut done = done.filter(|(_, result)| result.status == Status::Created.number());
-                done.try_for_each(|(transfer, _)| self.spend(transfer))
+                done.try_for_each(|(transfer, _)| self.record_and_check_payment(transfer))
             }
             steps::kind::RESERVE_ON_SOURCE => {
                 let transfers = steps::copy_unaligned_records::<Transfer>(&command.body).unwrap_or_default();
                 let results = steps::decode_step_results(&command.response).unwrap_or_default();
                 for (transfer, (result, state)) in transfers.iter().zip(results) {
                     let is_successful = result.status == Status::Created.number()
-                        && matches!(state, steps::Disposition::Final | steps::Disposition::InFlight);
+                        && matches!(
+                            state,
+                            steps::EventDisposition::Final | steps::EventDisposition::InFlight
+                        );
                     if !is_successful {
                         continue;
                     }
@@ -341,7 +355,7 @@ impl SpendingRuleChecker<'_> {
                     }
                     // Payment of a receivable that is due is an obligation, so the rule does not apply.
                     if !steps::pays_due_receivable(transfer) {
-                        self.spend(transfer)?;
+                        self.record_and_check_payment(transfer)?;
                     }
                 }
                 Ok(())
@@ -387,7 +401,7 @@ impl SpendingRuleChecker<'_> {
                 let is_local = |account| shard_of_account(self.directory, account) == Some(self.shard);
                 // Across shards, the payment appears as a separate log entry.
                 if is_local(passing.from) && is_local(passing.to) {
-                    self.spend(&Transfer {
+                    self.record_and_check_payment(&Transfer {
                         debit_account_id: passing.to,
                         credit_account_id: passing.from,
                         amount: price,
@@ -399,7 +413,7 @@ impl SpendingRuleChecker<'_> {
         Ok(())
     }
 
-    fn spend(&mut self, transfer: &Transfer) -> Result<(), String> {
+    fn record_and_check_payment(&mut self, transfer: &Transfer) -> Result<(), String> {
         let Some(spent) = self.rules.get_mut(&transfer.debit_account_id) else { return Ok(()) };
         spent.sum += transfer.amount.get();
         spent.payments += 1;

@@ -5,8 +5,8 @@
 //! payments and reads that is consistent with their request and response times. Large histories are left to
 //! the exact oracle, because the search can take exponential time.
 
-use crate::clients::{History, status_of};
-use crate::trace::Trace;
+use crate::clients::{ClientHistory, decode_transfer_status};
+use crate::trace::RunTrace;
 use fen_book::{AccountId, CreateTransferStatus as Status, TransferFlags};
 use std::collections::BTreeMap;
 use todc_utils::linearizability::WGLChecker;
@@ -26,9 +26,9 @@ enum RegisterOperation {
     Read(RegisterSums),
 }
 
-struct Register;
+struct RegisterSpecification;
 
-impl Specification for Register {
+impl Specification for RegisterSpecification {
     type State = RegisterSums;
     type Operation = RegisterOperation;
 
@@ -48,7 +48,7 @@ impl Specification for Register {
 type TimedOperation = (RegisterOperation, u64, u64);
 
 /// Returns the operations on each account that was read.
-fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
+fn operations_by_account(history: &ClientHistory) -> BTreeMap<AccountId, Vec<TimedOperation>> {
     let mut registers: BTreeMap<AccountId, Vec<TimedOperation>> = BTreeMap::new();
     for read in &history.readings {
         let operation = (RegisterOperation::Read(read.posted), read.requested_ms, read.responded_ms);
@@ -61,8 +61,9 @@ fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
         let Some((responded_ms, result)) = request.response.filter(|_| moves_money) else { continue };
         // A chain posted by an earlier attempt reports that on one member only, and the others are skipped.
         let mut chain = history.transfers[request.chain.clone()].iter().filter_map(|member| member.response);
-        let was_posted = chain.any(|(_, member_result)| status_of(member_result) == Some(Status::Exists));
-        if status_of(result) != Some(Status::Created) && !was_posted {
+        let was_posted =
+            chain.any(|(_, member_result)| decode_transfer_status(member_result) == Some(Status::Exists));
+        if decode_transfer_status(result) != Some(Status::Created) && !was_posted {
             continue;
         }
         let amount = transfer.amount.get();
@@ -78,8 +79,8 @@ fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
 }
 
 /// Searches every small history for a valid linearization.
-pub fn check_registers(trace: &Trace, history: &History) {
-    for (account, operations) in registers(history) {
+pub fn check_registers(trace: &RunTrace, history: &ClientHistory) {
+    for (account, operations) in operations_by_account(history) {
         if operations.len() > OPERATIONS_MAX {
             continue;
         }
@@ -94,11 +95,13 @@ pub fn check_registers(trace: &Trace, history: &History) {
         let mut actions: Vec<(u64, u8, usize, Action<RegisterOperation>)> = calls.chain(responses).collect();
         actions.sort_by_key(|(at_ms, is_response, process, _)| (*at_ms, *is_response, *process));
         let actions = actions.into_iter().map(|(_, _, process, action)| (process, action)).collect();
-        if WGLChecker::<Register>::is_linearizable(ActionHistory::from_actions(actions)) {
-            trace.cover("short history checked for linearizability");
+        if WGLChecker::<RegisterSpecification>::is_linearizable(ActionHistory::from_actions(actions)) {
+            trace.record_coverage("short history checked for linearizability");
         } else {
             // Include the request and response times, so that the trace shows the violation.
-            trace.fail(&format!("the history of account {account:?} is not linearizable: {operations:?}"));
+            trace.record_failure(&format!(
+                "the history of account {account:?} is not linearizable: {operations:?}"
+            ));
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Checks the clients' responses against the reference model, and their reads against the order in which
 //! events were applied.
 
-use crate::clients::{BANK, BalanceReading, CNY, History};
+use crate::clients::{BANK_ACCOUNT, BalanceReading, CNY_LEDGER, ClientHistory};
 use crate::oracle::shard_of_account;
-use crate::oracle::trail::{SentPayment, Trail, TrailEvent};
+use crate::oracle::trail::{SentPayment, TrailEvent, TransferTrail};
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_book::clearing::clearing_account;
 use fen_book::{
     Account, AccountFlags, AccountId, Code, Command, CreateTransferStatus, LedgerCode, Reply, Timestamp,
@@ -23,8 +23,8 @@ pub fn clearing_accounts(shards: u32, ledger: LedgerCode) -> Vec<AccountId> {
 /// Runs all checks that need no node inspection, and returns each shard's final model state.
 pub fn check_responses(
     sim_cluster: &SimCluster,
-    trail: &Trail,
-    history: &History,
+    trail: &TransferTrail,
+    history: &ClientHistory,
     accounts: &[AccountId],
 ) -> BTreeMap<u32, Model> {
     let mut models = BTreeMap::new();
@@ -41,12 +41,12 @@ pub fn check_responses(
 }
 
 /// Checks real-time order: no event has an earlier timestamp than one that completed before it was requested.
-fn check_real_time_order(trace: &Trace, events: &[TrailEvent]) {
+fn check_real_time_order(trace: &RunTrace, events: &[TrailEvent]) {
     let mut latest_request_ms = 0;
     for event in events {
         let Some((requested_ms, responded_ms)) = event.window else { continue };
         if responded_ms < latest_request_ms {
-            trace.fail(&format!(
+            trace.record_failure(&format!(
                 "transfer {} completed before a transfer with an earlier timestamp was requested",
                 event.transfers[0].id.get()
             ));
@@ -57,11 +57,12 @@ fn check_real_time_order(trace: &Trace, events: &[TrailEvent]) {
 
 /// Returns a model with all accounts opened, and the timestamp of the last one.
 fn initial_model(shards: u32, accounts: &[AccountId]) -> (Model, Timestamp) {
-    let customers = accounts.iter().filter(|id| **id != BANK).copied();
+    let customers = accounts.iter().filter(|id| **id != BANK_ACCOUNT).copied();
     let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-    let account = |id, flags| Account { id, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
-    let opened: Vec<Account> = std::iter::once(BANK)
-        .chain(clearing_accounts(shards, CNY))
+    let account =
+        |id, flags| Account { id, ledger: CNY_LEDGER, code: Code::new(1), flags, ..Account::default() };
+    let opened: Vec<Account> = std::iter::once(BANK_ACCOUNT)
+        .chain(clearing_accounts(shards, CNY_LEDGER))
         .map(|id| account(id, AccountFlags::NONE))
         .chain(customers.map(|id| account(id, flags)))
         .collect();
@@ -114,7 +115,7 @@ fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[Sent
 }
 
 fn check_shard(
-    trace: &Trace,
+    trace: &RunTrace,
     model: &mut Model,
     opened: Timestamp,
     (events, sent): (&[TrailEvent], &[SentPayment]),
@@ -122,7 +123,7 @@ fn check_shard(
     let mut states = AccountHistories::new();
     for event in events {
         if is_blocked_by_in_flight_funds(model, event, sent) {
-            trace.cover("in-flight cross-shard funds were not spendable");
+            trace.record_coverage("in-flight cross-shard funds were not spendable");
             continue;
         }
         // A rejection marker has no timestamp if it is the shard's first record.
@@ -133,7 +134,7 @@ fn check_shard(
         };
         for ((outcome, expected), transfer) in outcomes.iter().zip(&event.expected).zip(&event.transfers) {
             if outcome.status != *expected {
-                trace.fail(&format!(
+                trace.record_failure(&format!(
                     "transfer {} at {}: the cluster returned {expected}, the model returned {}",
                     transfer.id.get(),
                     outcome.timestamp.get(),
@@ -162,7 +163,7 @@ fn check_shard(
 
 /// Checks that each read returned a state that the ledger held between its request and its response, and
 /// never an older state than an earlier read returned.
-fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &History, shard: u32) {
+fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &ClientHistory, shard: u32) {
     let trace = &sim_cluster.trace;
     let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running.as_ref()) else { return };
     let directory = running.0.context().router.directory();
@@ -183,7 +184,7 @@ fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &Hi
         };
         for (number, read) in reads.iter().enumerate() {
             let Some(seen) = state_index(read.posted) else {
-                trace.fail(&format!(
+                trace.record_failure(&format!(
                     "a read of account {account:?} returned balances that never existed: {:?}",
                     read.posted
                 ));
@@ -195,10 +196,10 @@ fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &Hi
                 state_index(earlier.posted) > Some(seen) && earlier.responded_ms < read.requested_ms
             });
             if too_old || is_non_monotonic {
-                trace.fail(&format!("a read of account {account:?} was stale"));
+                trace.record_failure(&format!("a read of account {account:?} was stale"));
             }
             if too_new {
-                trace.fail(&format!("a read of account {account:?} returned a future state"));
+                trace.record_failure(&format!("a read of account {account:?} returned a future state"));
             }
         }
     }

@@ -17,7 +17,7 @@ use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD, parse_rejection, split
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_cluster::shard::shard_dir::ShardDir;
 use fen_ledger::shard::Shard;
-use fen_net::{INITIAL_BEHAVIOUR, Release};
+use fen_net::{INITIAL_BEHAVIOUR, ReleaseVersions};
 use fen_raft::EntryBatch;
 use fen_store::disk::MemoryDisk;
 use std::collections::BTreeMap;
@@ -46,21 +46,22 @@ pub struct ReplayedLog {
 
 impl LogRecorder {
     /// Replays a shard's log on the shadow book and returns its responses.
-    pub fn replay(&self, shard: u32, digests: &ReplicaDigests) -> ReplayedLog {
+    pub fn replay_shard_log(&self, shard: u32, digests: &ReplicaDigests) -> ReplayedLog {
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut book, mut commands, mut compared) = (self.initial_state(&logs, shard), Vec::new(), 0);
         let mut grants = GrantReader::default();
         for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
             if let Err(fault) = apply(&mut book, entry_batch, &mut commands, &mut grants) {
-                self.trace
-                    .fail(&format!("shard {shard}: the shadow book failed to apply entry {index}: {fault}"));
+                self.trace.record_failure(&format!(
+                    "shard {shard}: the shadow book failed to apply entry {index}: {fault}"
+                ));
                 break;
             }
             let shard_book = book.shard();
-            if let Some(seen) = digests.at(shard, shard_book.applied().get()) {
+            if let Some(seen) = digests.digest_and_clock_at(shard, shard_book.applied().get()) {
                 compared += 1;
                 if seen != (shard_book.digest(), shard_book.book().clock().get()) {
-                    self.trace.fail(&format!(
+                    self.trace.record_failure(&format!(
                         "shard {shard} after entry {index}: the replicas differ from a replay of \
                          their log"
                     ));
@@ -69,18 +70,18 @@ impl LogRecorder {
             }
         }
         for violation in &grants.violations {
-            self.trace.fail(&format!("shard {shard}: {violation}"));
+            self.trace.record_failure(&format!("shard {shard}: {violation}"));
         }
         if grants.rejected > 0 {
-            self.trace.cover("command denied by the grants in the shard's log");
+            self.trace.record_coverage("command denied by the grants in the shard's log");
         }
         if compared == 0 && !commands.is_empty() {
-            self.trace.fail(&format!(
+            self.trace.record_failure(&format!(
                 "shard {shard}: no inspected replica is at a position reached by replaying its log"
             ));
         }
         for _pulse in commands.iter().filter(|command| command.kind == kind::PULSE) {
-            self.trace.cover("pulse advanced the clock");
+            self.trace.record_coverage("pulse advanced the clock");
         }
         ReplayedLog { commands, date: book.shard().book().loans().business_date() }
     }
@@ -92,17 +93,17 @@ impl LogRecorder {
         let entries = || logs.values().flat_map(|log| log.values());
         let times: Vec<u64> =
             entries().map(|(_, entry_batch)| entry_batch::log_time(&entry_batch.body)).collect();
-        let until = times.get(rng.index(times.len().max(1))).copied().unwrap_or_default();
+        let until = times.get(rng.random_index(times.len().max(1))).copied().unwrap_or_default();
         let restore_shard = |shard: u32| {
             let (mut book, mut cut) = (self.initial_state(&logs, shard), LogPrefixScanner::new(until, 0));
             for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
-                if !cut.includes(entry_batch::log_time(&entry_batch.body)) {
+                if !cut.admit_next_entry(entry_batch::log_time(&entry_batch.body)) {
                     break;
                 }
                 if let Err(fault) =
                     apply(&mut book, entry_batch, &mut Vec::new(), &mut GrantReader::default())
                 {
-                    self.trace.fail(&format!("shard {shard}: archived entry {index}: {fault}"));
+                    self.trace.record_failure(&format!("shard {shard}: archived entry {index}: {fault}"));
                     break;
                 }
             }
@@ -133,10 +134,11 @@ impl LogRecorder {
             });
         }
         if book.shard().applied().get() != applied {
-            self.trace
-                .fail(&format!("shard {shard}: its parent never reached the state from which it was copied"));
+            self.trace.record_failure(&format!(
+                "shard {shard}: its parent never reached the state from which it was copied"
+            ));
         }
-        book.copied_for(shard)
+        book.into_copy_for_shard(shard)
     }
 }
 
@@ -147,7 +149,7 @@ fn apply(
     commands: &mut Vec<AppliedCommand>,
     grants: &mut GrantReader,
 ) -> std::io::Result<()> {
-    for command in entry_batch::unpack(entry_batch.body.clone()).unwrap_or_default() {
+    for command in entry_batch::unpack_entry_batch(entry_batch.body.clone()).unwrap_or_default() {
         let bytes = command.body.len();
         let mut aligned = vec![0_u128; bytes.div_ceil(size_of::<u128>())];
         let body = &mut aligned.as_mut_bytes()[..bytes];
@@ -167,11 +169,11 @@ fn empty_ledger(shard: u32) -> ShardLedger {
     let shard_dir = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("second"));
     let opened = shard_dir.and_then(|shard_dir| {
         let store = shard_dir.open_checkpoint_store()?;
-        Shard::restore(&store, Arc::new(shard_dir.journal()?)).map_err(std::io::Error::other)
+        Shard::restore(&store, Arc::new(shard_dir.open_journal()?)).map_err(std::io::Error::other)
     });
     let shard_book = opened.expect("opening an empty in-memory disk succeeds");
     let books = ShardLedger::new(shard, shard_book, CrossShardTable::default(), None);
     books
-        .with_behaviour(INITIAL_BEHAVIOUR, Release::NEXT.behaviour)
+        .with_behaviour(INITIAL_BEHAVIOUR, ReleaseVersions::NEXT_RELEASE.behaviour)
         .expect("the release supports the initial behaviour version")
 }

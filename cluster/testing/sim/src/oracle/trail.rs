@@ -7,10 +7,10 @@
 //! money, both sides moved the same amount. If it was rejected or the reservation expired, both sides
 //! released their reservations. Anything that contradicts this or the client's response fails the run.
 
-use crate::clients::{History, POST_OR_VOID, SubmittedTransfer, status_of};
+use crate::clients::{ClientHistory, POST_OR_VOID, SubmittedTransfer, decode_transfer_status};
 use crate::oracle::shard_of_account;
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::{
     AccountId, CreateTransferStatus as Status, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
@@ -55,7 +55,7 @@ pub struct SentPayment {
 
 /// The reconstructed events. See the module documentation.
 #[derive(Default, Debug)]
-pub struct Trail {
+pub struct TransferTrail {
     /// Events by shard, in log order.
     pub events: BTreeMap<u32, Vec<TrailEvent>>,
     /// Cross-shard payments that have one record on the payer's shard and one on the payee's, by the payer's shard.
@@ -76,19 +76,19 @@ fn clearing_account_of(source: u32, target: u32, transfer: &Transfer) -> Account
 }
 
 struct TrailBuilder<'a> {
-    run_trace: &'a Trace,
-    history: &'a History,
+    run_trace: &'a RunTrace,
+    history: &'a ClientHistory,
     directory: &'a Directory,
     records: BTreeMap<(u32, TransferId), Transfer>,
     /// For each reservation, the request that posted or voided it.
     resolved_by: BTreeMap<TransferId, usize>,
-    trail: Trail,
+    trail: TransferTrail,
 }
 
 /// Traces every transfer request.
-pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
+pub async fn reconstruct_trail(sim_cluster: &SimCluster, history: &ClientHistory) -> TransferTrail {
     let Some(index) = sim_cluster.hosts.iter().find_map(|index| index.running.as_ref()) else {
-        return Trail::default();
+        return TransferTrail::default();
     };
     let directory = index.0.context().router.directory();
     let mut tracer = TrailBuilder {
@@ -97,7 +97,7 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
         directory: &directory,
         records: BTreeMap::new(),
         resolved_by: BTreeMap::new(),
-        trail: Trail { posted: vec![None; history.transfers.len()], ..Trail::default() },
+        trail: TransferTrail { posted: vec![None; history.transfers.len()], ..TransferTrail::default() },
     };
     if sim_cluster.has_split {
         tracer.trust_responses();
@@ -105,15 +105,15 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
     }
     let mut steps = BTreeSet::new();
     for request in &history.transfers {
-        if let Some(TransferRoute::CrossShard(source, target)) = tracer.route(&request.transfer) {
+        if let Some(TransferRoute::CrossShard(source, target)) = tracer.transfer_route(&request.transfer) {
             let id = request.transfer.id;
             steps.extend([(source, id), (source, step_id(id, Step::Settle)), (target, id)]);
             steps.extend([(target, step_id(id, Step::Leg)), (target, step_id(id, Step::LegEnd))]);
         }
     }
-    tracer.records = records_of(sim_cluster, &steps).await;
+    tracer.records = read_step_records(sim_cluster, &steps).await;
     for (index, request) in history.transfers.iter().enumerate() {
-        let status = request.response.and_then(|(_, result)| status_of(result));
+        let status = request.response.and_then(|(_, result)| decode_transfer_status(result));
         if request.transfer.flags.intersects(POST_OR_VOID)
             && matches!(status, Some(Status::Created | Status::Exists))
         {
@@ -122,7 +122,7 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
     }
     for (index, request) in history.transfers.iter().enumerate() {
         if request.chain.start == index {
-            tracer.trace(&history.transfers[request.chain.clone()], index);
+            tracer.trace_chain(&history.transfers[request.chain.clone()], index);
         }
     }
     for events in tracer.trail.events.values_mut() {
@@ -132,7 +132,7 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
 }
 
 /// Reads the records left by cross-shard steps from one replica of each shard.
-async fn records_of(
+async fn read_step_records(
     sim_cluster: &SimCluster,
     steps: &BTreeSet<(u32, TransferId)>,
 ) -> BTreeMap<(u32, TransferId), Transfer> {
@@ -153,14 +153,14 @@ async fn records_of(
                 let existing = found.into_iter().filter_map(|(id, record)| Some(((shard, id), record?)));
                 records.extend(existing);
             }
-            Ok(Err(_)) | Err(_) => sim_cluster.trace.fail(&format!("cannot inspect shard {shard}")),
+            Ok(Err(_)) | Err(_) => sim_cluster.trace.record_failure(&format!("cannot inspect shard {shard}")),
         }
     }
     records
 }
 
 impl TrailBuilder<'_> {
-    fn route(&self, transfer: &Transfer) -> Option<TransferRoute> {
+    fn transfer_route(&self, transfer: &Transfer) -> Option<TransferRoute> {
         let shard = |account| shard_of_account(self.directory, account);
         match (shard(transfer.debit_account_id), shard(transfer.credit_account_id)) {
             (Some(source), Some(target)) if source != target => {
@@ -171,12 +171,12 @@ impl TrailBuilder<'_> {
         }
     }
 
-    fn add(&mut self, shard: u32, event: TrailEvent) {
+    fn add_event(&mut self, shard: u32, event: TrailEvent) {
         self.trail.events.entry(shard).or_default().push(event);
     }
 
-    fn fail(&self, transfer: &Transfer, message: &str) {
-        self.run_trace.fail(&format!("transfer {}: {message}", transfer.id.get()));
+    fn report_violation(&self, transfer: &Transfer, message: &str) {
+        self.run_trace.record_failure(&format!("transfer {}: {message}", transfer.id.get()));
     }
 
     /// Takes the responses at face value. After customers have moved to another shard, the current cluster
@@ -189,11 +189,13 @@ impl TrailBuilder<'_> {
         {
             let requests = &history.transfers[request.chain.clone()];
             let results = |request: &SubmittedTransfer| {
-                request.response.and_then(|(_, result)| Some((result.timestamp, status_of(result)?)))
+                request
+                    .response
+                    .and_then(|(_, result)| Some((result.timestamp, decode_transfer_status(result)?)))
             };
             let results: Vec<(Timestamp, Status)> = requests.iter().filter_map(results).collect();
             if results.len() != requests.len() {
-                self.fail(&request.transfer, "no response, or an invalid status");
+                self.report_violation(&request.transfer, "no response, or an invalid status");
             } else if results.iter().all(|(_, status)| *status != Status::LinkedEventsCrossShards) {
                 self.trace_local(0, requests, first, &results, (0, u64::MAX));
             }
@@ -202,19 +204,20 @@ impl TrailBuilder<'_> {
     }
 
     /// Traces a chain or a single transfer.
-    fn trace(&mut self, requests: &[SubmittedTransfer], first: usize) {
+    fn trace_chain(&mut self, requests: &[SubmittedTransfer], first: usize) {
         let mut responses = Vec::with_capacity(requests.len());
         for request in requests {
-            let response = request.response.and_then(|(at, result)| Some((at, result, status_of(result)?)));
+            let response =
+                request.response.and_then(|(at, result)| Some((at, result, decode_transfer_status(result)?)));
             let Some(response) = response else {
-                return self.fail(&request.transfer, "no response, or an invalid status");
+                return self.report_violation(&request.transfer, "no response, or an invalid status");
             };
             responses.push(response);
         }
         let routes: Vec<TransferRoute> =
-            requests.iter().filter_map(|request| self.route(&request.transfer)).collect();
+            requests.iter().filter_map(|request| self.transfer_route(&request.transfer)).collect();
         if routes.len() != requests.len() {
-            return self.fail(&requests[0].transfer, "not routed to any shard");
+            return self.report_violation(&requests[0].transfer, "not routed to any shard");
         }
         let (responded_ms, result, status) = responses[0];
         let window = (requests[0].requested_ms, responded_ms);
@@ -222,9 +225,12 @@ impl TrailBuilder<'_> {
             routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
         match routes[0] {
             _ if requests.len() > 1 && spans_shards => {
-                self.run_trace.cover("cross-shard chain rejected");
+                self.run_trace.record_coverage("cross-shard chain rejected");
                 if responses.iter().any(|(_, _, status)| *status != Status::LinkedEventsCrossShards) {
-                    self.fail(&requests[0].transfer, "a cross-shard chain was not rejected as such");
+                    self.report_violation(
+                        &requests[0].transfer,
+                        "a cross-shard chain was not rejected as such",
+                    );
                 }
             }
             TransferRoute::Local(shard) => {
@@ -258,13 +264,15 @@ impl TrailBuilder<'_> {
     ) {
         // Rejected by an earlier attempt at an unknown time. It changed no balance.
         if results.iter().any(|(_, status)| *status == Status::IdAlreadyFailed) {
-            return self.run_trace.cover("retry after a lost rejection returned `id_already_failed`");
+            return self
+                .run_trace
+                .record_coverage("retry after a lost rejection returned `id_already_failed`");
         }
         // Posted by an earlier attempt whose response was lost. A chain reports this once and stops there.
         let existing_index = results.iter().position(|(_, status)| *status == Status::Exists);
         let (last, expected) = match existing_index {
             Some(index) => {
-                self.run_trace.cover("retry after a lost response returned `exists`");
+                self.run_trace.record_coverage("retry after a lost response returned `exists`");
                 let following = u64::try_from(requests.len() - 1 - index).unwrap_or(0);
                 let last = Timestamp::new(results[index].0.get() + following);
                 (last, vec![Status::Created; requests.len()])
@@ -273,7 +281,7 @@ impl TrailBuilder<'_> {
         };
         let posted = expected.iter().all(|status| *status == Status::Created);
         if requests.len() > 1 {
-            self.run_trace.cover(if posted { "chain posted" } else { "chain rejected" });
+            self.run_trace.record_coverage(if posted { "chain posted" } else { "chain rejected" });
         }
         for (member, request) in requests.iter().enumerate() {
             let following = u64::try_from(requests.len() - 1 - member).unwrap_or(0);
@@ -282,14 +290,14 @@ impl TrailBuilder<'_> {
                 self.trail.posted[first + member] = Some(timestamp);
             }
             let reserves = request.transfer.flags.contains(TransferFlags::PENDING);
-            self.run_trace.cover(match (posted, reserves) {
+            self.run_trace.record_coverage(match (posted, reserves) {
                 (true, true) => "funds reserved",
                 (true, false) => "transfer posted",
                 (false, _) => "transfer rejected",
             });
         }
         let transfers = requests.iter().map(|request| request.transfer).collect();
-        self.add(
+        self.add_event(
             shard,
             TrailEvent { timestamp: last, transfers, expected, window: Some(window), is_marker: false },
         );
@@ -333,17 +341,17 @@ impl TrailBuilder<'_> {
         };
         let Some(held) = record(self, source, requested.id).filter(Transfer::is_transfer) else {
             if leg_record.is_some() || matches!(client_status, Status::Created | Status::Exists) {
-                return self.fail(&requested, "posted without a reservation");
+                return self.report_violation(&requested, "posted without a reservation");
             }
-            self.run_trace.cover("cross-shard transfer rejected by the payer's shard");
+            self.run_trace.record_coverage("cross-shard transfer rejected by the payer's shard");
             if client_status != Status::IdAlreadyFailed {
-                self.add(source, single_event(client_timestamp, hold, client_status, Some(window)));
+                self.add_event(source, single_event(client_timestamp, hold, client_status, Some(window)));
             }
             return;
         };
-        self.add(source, single_event(held.timestamp, hold, Status::Created, Some(window)));
+        self.add_event(source, single_event(held.timestamp, hold, Status::Created, Some(window)));
         let Some(leg_record) = leg_record else {
-            return self.fail(&requested, "reserved but never decided");
+            return self.report_violation(&requested, "reserved but never decided");
         };
         let leg = Transfer {
             id: step_id(requested.id, Step::Leg),
@@ -352,22 +360,25 @@ impl TrailBuilder<'_> {
             ..requested
         };
         if leg_record.is_transfer() {
-            self.add(target, single_event(leg_record.timestamp, leg, Status::Created, Some(window)));
+            self.add_event(target, single_event(leg_record.timestamp, leg, Status::Created, Some(window)));
             if !matches!(client_status, Status::Created | Status::Exists)
                 || client_timestamp != held.timestamp
             {
-                self.fail(&requested, &format!("posted, but the client received {client_status}"));
+                self.report_violation(
+                    &requested,
+                    &format!("posted, but the client received {client_status}"),
+                );
             }
             self.trail.posted[index] = Some(held.timestamp);
         } else {
             let stored_status = u16::try_from(leg_record.user_data_32).ok().and_then(Status::from_number);
             let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
             let rejected = single_event(leg_record.timestamp, leg, rejection_status, None);
-            self.add(target, TrailEvent { is_marker: true, ..rejected });
+            self.add_event(target, TrailEvent { is_marker: true, ..rejected });
             if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
-                self.fail(&requested, &format!("the payee's shard returned {rejection_status}, but the client received {client_status}"));
+                self.report_violation(&requested, &format!("the payee's shard returned {rejection_status}, but the client received {client_status}"));
             }
-            self.run_trace.cover("cross-shard transfer rejected by the payee's shard");
+            self.run_trace.record_coverage("cross-shard transfer rejected by the payee's shard");
         }
         self.trace_settlement((source, target), &requested, leg_record.is_transfer(), window);
     }
@@ -400,7 +411,7 @@ impl TrailBuilder<'_> {
         match (paid.filter(Transfer::is_transfer), arrived) {
             (Some(paid), Some(arrived)) if arrived.is_transfer() => {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
-                    return self.fail(
+                    return self.report_violation(
                         &requested,
                         "the debited or credited amount differs from the requested amount",
                     );
@@ -408,44 +419,55 @@ impl TrailBuilder<'_> {
                 if !matches!(client_status, Status::Created | Status::Exists)
                     || client_timestamp != paid.timestamp
                 {
-                    self.fail(&requested, &format!("posted, but the client received {client_status}"));
+                    self.report_violation(
+                        &requested,
+                        &format!("posted, but the client received {client_status}"),
+                    );
                 }
                 sent.posted = Some(paid.timestamp);
                 self.trail.posted[index] = sent.posted;
-                self.add(source, single_event(paid.timestamp, outgoing, Status::Created, Some(window)));
-                self.add(target, single_event(arrived.timestamp, incoming, Status::Created, Some(window)));
-                self.run_trace.cover("cross-shard transfer settled");
+                self.add_event(source, single_event(paid.timestamp, outgoing, Status::Created, Some(window)));
+                self.add_event(
+                    target,
+                    single_event(arrived.timestamp, incoming, Status::Created, Some(window)),
+                );
+                self.run_trace.record_coverage("cross-shard transfer settled");
             }
             (Some(_), _) => {
-                return self.fail(&requested, "the payer was debited, but the payee was not credited");
+                return self
+                    .report_violation(&requested, "the payer was debited, but the payee was not credited");
             }
             (None, Some(arrived)) if arrived.is_transfer() => {
-                return self.fail(&requested, "the payee was credited, but the payer was not debited");
+                return self
+                    .report_violation(&requested, "the payee was credited, but the payer was not debited");
             }
             (None, Some(marker)) => {
                 let stored_status = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
                 let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
                 let rejected = single_event(marker.timestamp, incoming, rejection_status, None);
-                self.add(target, TrailEvent { is_marker: true, ..rejected });
+                self.add_event(target, TrailEvent { is_marker: true, ..rejected });
                 if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
                     let message = format!(
                         "the payee's shard returned {rejection_status}, but the client received \
                          {client_status}"
                     );
-                    self.fail(&requested, &message);
+                    self.report_violation(&requested, &message);
                 }
                 if paid.is_none() {
-                    self.fail(&requested, "rejected but still reserved");
+                    self.report_violation(&requested, "rejected but still reserved");
                 }
-                self.run_trace.cover("cross-shard transfer rejected by the payee's shard");
+                self.run_trace.record_coverage("cross-shard transfer rejected by the payee's shard");
             }
             (None, None) => {
                 if matches!(client_status, Status::Created | Status::Exists) {
-                    return self.fail(&requested, "acknowledged as posted, but no record exists");
+                    return self.report_violation(&requested, "acknowledged as posted, but no record exists");
                 }
-                self.run_trace.cover("cross-shard transfer rejected by the payer's shard");
+                self.run_trace.record_coverage("cross-shard transfer rejected by the payer's shard");
                 if client_status != Status::IdAlreadyFailed {
-                    self.add(source, single_event(client_timestamp, outgoing, client_status, Some(window)));
+                    self.add_event(
+                        source,
+                        single_event(client_timestamp, outgoing, client_status, Some(window)),
+                    );
                 }
                 return;
             }
@@ -487,30 +509,38 @@ impl TrailBuilder<'_> {
         match settle {
             Some(record) => {
                 if reserves && moved {
-                    return self.fail(requested, "a pending transfer was settled by the cluster");
+                    return self.report_violation(requested, "a pending transfer was settled by the cluster");
                 }
                 if posts(&record) != moved || (moved && record.amount != requested.amount) {
-                    return self
-                        .fail(requested, "the debited or credited amount differs from the requested amount");
+                    return self.report_violation(
+                        requested,
+                        "the debited or credited amount differs from the requested amount",
+                    );
                 }
                 let amount = if moved { record.amount } else { fen_book::Amount::ZERO };
                 let settle = resolution(moved, Step::Settle, requested.id, amount);
-                self.add(source, event(&record, settle, moved.then_some(window)));
-                self.run_trace.cover("cross-shard transfer settled");
+                self.add_event(source, event(&record, settle, moved.then_some(window)));
+                self.run_trace.record_coverage("cross-shard transfer settled");
             }
             None if moved && !reserves => {
-                return self.fail(requested, "the payee was credited, but the payer was not debited");
+                return self
+                    .report_violation(requested, "the payee was credited, but the payer was not debited");
             }
-            None if !moved && !expires => return self.fail(requested, "rejected but still reserved"),
+            None if !moved && !expires => {
+                return self.report_violation(requested, "rejected but still reserved");
+            }
             None => {}
         }
         match leg_end {
             None if moved && reserves => {
-                self.fail(requested, "a cross-shard reservation was never resolved on the payee's shard");
+                self.report_violation(
+                    requested,
+                    "a cross-shard reservation was never resolved on the payee's shard",
+                );
             }
             None => {}
             Some(_) if !moved || !reserves => {
-                self.fail(requested, "a leg that reserved nothing has a resolution");
+                self.report_violation(requested, "a leg that reserved nothing has a resolution");
             }
             Some(record) => {
                 let resolver =
@@ -520,17 +550,20 @@ impl TrailBuilder<'_> {
                 let amount = posted.map(|request| request.transfer.amount);
                 if posts(&record) != posted.is_some() || amount.is_some_and(|amount| amount != record.amount)
                 {
-                    self.fail(requested, "the reservation was resolved differently on the two shards");
+                    self.report_violation(
+                        requested,
+                        "the reservation was resolved differently on the two shards",
+                    );
                 }
                 let requested_ms = resolver.map(|request| request.requested_ms);
                 let window = resolver.and_then(|request| Some((requested_ms?, request.response?.0)));
                 let pending_id = step_id(requested.id, Step::Leg);
                 let amount = amount.unwrap_or(fen_book::Amount::ZERO);
-                self.add(
+                self.add_event(
                     target,
                     event(&record, resolution(posted.is_some(), Step::LegEnd, pending_id, amount), window),
                 );
-                self.run_trace.cover(if resolver.is_some() {
+                self.run_trace.record_coverage(if resolver.is_some() {
                     "cross-shard reservation resolved"
                 } else {
                     "cross-shard reservation expired"

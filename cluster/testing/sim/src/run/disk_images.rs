@@ -28,7 +28,7 @@ impl SimRun {
     pub(super) fn make_disk_image(&mut self, node: usize) {
         let host = &mut self.sim_cluster.hosts[node];
         if host.running.is_some() {
-            host.image = Some((host.disk.image(), host.starts));
+            host.image = Some((host.disk.durable_copy(), host.starts));
         }
     }
 
@@ -38,7 +38,7 @@ impl SimRun {
         let disconnects = |end: &FaultEnd| {
             !matches!(end, FaultEnd::Slow(_) | FaultEnd::SlowDisk(_) | FaultEnd::LongOutage(_))
         };
-        let (host, directory) = (&self.sim_cluster.hosts[node], self.directory());
+        let (host, directory) = (&self.sim_cluster.hosts[node], self.cluster_directory());
         let is_member =
             |id: u64| directory.as_ref().is_some_and(|directory| directory.nodes.contains_key(&id));
         host.image.is_some()
@@ -65,9 +65,9 @@ impl SimRun {
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
         while !self.can_restore(node) || !self.is_reconciled().await || !self.can_restore(node) {
             if self.sim_cluster.hosts[node].image.is_none() || Instant::now() > deadline {
-                return self.trace.cover("stale disk fault skipped");
+                return self.trace.record_coverage("stale disk fault skipped");
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         let host = &mut self.sim_cluster.hosts[node];
         let Some((image, starts)) = host.image.take() else { return };
@@ -82,14 +82,14 @@ impl SimRun {
             && !self.is_rejected(id)
             && Instant::now() < deadline
         {
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         if let Some((started, _)) = &self.sim_cluster.hosts[node].running {
             // A busy peer may report the rejection slightly later.
             let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.wait_for_fatal_error()).await;
         }
         if self.is_rejected(id) {
-            self.trace.cover("node with a stale disk rejected");
+            self.trace.record_coverage("node with a stale disk rejected");
             self.sim_cluster.stop(node, true).await;
             self.pending_restarts.remove(&node);
             self.update_client_endpoint(node);
@@ -100,9 +100,9 @@ impl SimRun {
                 node: Some(new_node),
             }));
         } else if was_started_since {
-            self.trace.fail("a node with a stale disk was not rejected");
+            self.trace.record_failure("a node with a stale disk was not rejected");
         } else {
-            self.trace.cover("restored disk image was current");
+            self.trace.record_coverage("restored disk image was current");
         }
     }
 }

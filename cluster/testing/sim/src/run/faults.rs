@@ -6,7 +6,7 @@ use crate::plan::PlannedFault;
 use fen_cluster::Node;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_store::disk::{Call, Disk, Effect, InjectedFault};
+use fen_store::disk::{Disk, DiskCallKind, InjectedFault, InjectedFaultEffect};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const LOG_PREFIX_BYTES: u64 = 32 << 10;
 
 impl SimRun {
     /// Injects one fault.
-    pub(super) async fn inject(&mut self, fault: PlannedFault) {
+    pub(super) async fn inject_fault(&mut self, fault: PlannedFault) {
         let description = format!("{fault:?}");
         let kind = description
             .trim_start_matches("Members(")
@@ -24,7 +24,7 @@ impl SimRun {
             .unwrap_or_default()
             .to_owned();
         if self.has_target(fault) {
-            self.trace.fault(&kind, &description);
+            self.trace.record_fault(&kind, &description);
         } else {
             self.trace.log(&format!("{description} has no target"));
         }
@@ -42,19 +42,19 @@ impl SimRun {
             }
             PlannedFault::ClusterPowerLoss { down_ms } => {
                 for node in 0..self.sim_cluster.hosts.len() {
-                    let downtime = self.rng.delay(0, down_ms);
+                    let downtime = self.rng.random_duration(0, down_ms);
                     self.stop(node, true, downtime).await;
                 }
             }
             PlannedFault::Partition { sides, duration_ms } => {
-                self.block(links_between(sides, self.sim_cluster.hosts.len()), duration_ms);
+                self.block_links(links_between(sides, self.sim_cluster.hosts.len()), duration_ms);
             }
             PlannedFault::OneWay { from, to, duration_ms } => {
-                self.block(vec![(from as u64 + 1, to as u64 + 1)], duration_ms);
+                self.block_links(vec![(from as u64 + 1, to as u64 + 1)], duration_ms);
             }
             PlannedFault::DirectoryCutOff { random, duration_ms } => {
                 let links = self.link_from_directory_leader(random).into_iter().collect();
-                self.block(links, duration_ms);
+                self.block_links(links, duration_ms);
             }
             PlannedFault::DegradedNetwork { conditions, duration_ms } => {
                 self.sim_cluster.network.set_conditions(conditions);
@@ -81,9 +81,14 @@ impl SimRun {
                 self.schedule_fault_end(duration_ms, FaultEnd::DiskFull(node));
             }
             PlannedFault::DiskError { node, after_calls, torn } => {
-                let effect = if torn { Effect::Tear(self.seed) } else { Effect::Fail };
-                let call = Some(if torn { Call::Write } else { Call::Sync });
-                self.sim_cluster.hosts[node].disk.fail(InjectedFault { call, after: after_calls, effect });
+                let effect =
+                    if torn { InjectedFaultEffect::Tear(self.seed) } else { InjectedFaultEffect::Fail };
+                let call = Some(if torn { DiskCallKind::Write } else { DiskCallKind::Sync });
+                self.sim_cluster.hosts[node].disk.inject_fault(InjectedFault {
+                    call,
+                    after: after_calls,
+                    effect,
+                });
             }
             PlannedFault::SilentCorruption { node, after_writes, mode } => {
                 self.inject_silent_corruption(node, after_writes, mode).await;
@@ -143,8 +148,8 @@ impl SimRun {
         Some((*leader, *other))
     }
 
-    fn block(&mut self, links: Vec<(u64, u64)>, duration_ms: u64) {
-        self.sim_cluster.network.block(&links);
+    fn block_links(&mut self, links: Vec<(u64, u64)>, duration_ms: u64) {
+        self.sim_cluster.network.block_routes(&links);
         self.schedule_fault_end(duration_ms, FaultEnd::Partition(links));
     }
 
@@ -162,21 +167,23 @@ impl SimRun {
         self.sim_cluster.hosts[node].disk_corrupted = true;
         self.stop(node, true, Duration::from_millis(500)).await;
         let disk = self.sim_cluster.hosts[node].disk.clone();
-        let ledger_files = files_in(&disk, "shards");
+        let ledger_files = list_non_empty_files(&disk, "shards");
         for _bit in 0..bits {
-            let Some((path, size)) = ledger_files.get(self.rng.index(ledger_files.len())) else { break };
+            let Some((path, size)) = ledger_files.get(self.rng.random_index(ledger_files.len())) else {
+                break;
+            };
             let (offset, bit) = (self.rng.below(*size), u8::try_from(self.rng.below(8)).unwrap_or(0));
-            if disk.flip(path, offset, bit) {
-                self.trace.cover("bit flipped in the ledger's files");
+            if disk.flip_bit(path, offset, bit) {
+                self.trace.record_coverage("bit flipped in the ledger's files");
             }
         }
         // Avoid the last write, which a crash may have torn.
-        let log = files_in(&disk, "log");
+        let log = list_non_empty_files(&disk, "log");
         if self.rng.chance(200_000)
             && let Some((path, size)) = log.iter().min()
-            && disk.flip(path, self.rng.below(LOG_PREFIX_BYTES.min(*size)), 0)
+            && disk.flip_bit(path, self.rng.below(LOG_PREFIX_BYTES.min(*size)), 0)
         {
-            self.trace.cover("bit flipped in the log");
+            self.trace.record_coverage("bit flipped in the log");
         }
     }
 
@@ -187,7 +194,7 @@ impl SimRun {
             let status = proposer.group().status();
             if status.is_leader && status.voters.contains(&NodeId(to)) {
                 let result = proposer.group().transfer_leadership(NodeId(to)).await;
-                self.trace.cover(if result.is_ok() {
+                self.trace.record_coverage(if result.is_ok() {
                     "leadership transferred"
                 } else {
                     "leadership transfer rejected"
@@ -202,7 +209,7 @@ impl SimRun {
         for shard in 1..=self.sim_cluster.shards {
             if let Some(proposer) = node.context().router.proposer(GroupId(shard)) {
                 let result = proposer.group().trigger_snapshot().await;
-                self.trace.cover(if result.is_ok() {
+                self.trace.record_coverage(if result.is_ok() {
                     "snapshot requested"
                 } else {
                     "snapshot request rejected"
@@ -223,7 +230,7 @@ fn links_between(sides: u64, nodes: usize) -> Vec<(u64, u64)> {
 }
 
 /// Returns the non-empty files in a directory, recursively.
-fn files_in(disk: &dyn Disk, directory: &str) -> Vec<(PathBuf, u64)> {
+fn list_non_empty_files(disk: &dyn Disk, directory: &str) -> Vec<(PathBuf, u64)> {
     let mut files = Vec::new();
     let mut directories = vec![PathBuf::from(directory)];
     while let Some(directory) = directories.pop() {

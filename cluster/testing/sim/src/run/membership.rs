@@ -8,13 +8,13 @@ use super::SimRun;
 use crate::clients::SimClient;
 use crate::oracle::backups;
 use crate::plan::MembershipChange;
-use crate::sim_cluster::{SimHost, address};
+use crate::sim_cluster::{SimHost, node_peer_address};
 use fen_api::findings::{self, FindingCode};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::directory::{Directory, ShardEntry};
 use fen_cluster::gateway::Gateway;
-use fen_net::{NodeId, PeerRejection, Release};
+use fen_net::{NodeId, PeerRejection, ReleaseVersions};
 use fen_store::disk::MemoryDisk;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +63,7 @@ async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Re
 
 impl SimRun {
     /// Returns the cluster directory as seen by the first running node.
-    pub(super) fn directory(&self) -> Option<Arc<Directory>> {
+    pub(super) fn cluster_directory(&self) -> Option<Arc<Directory>> {
         let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
         running.map(|(node, _)| node.context().router.directory())
     }
@@ -75,8 +75,8 @@ impl SimRun {
             MembershipChange::Join => Some(OperatorRequest::Join(self.start_new_node().await)),
             MembershipChange::Move { shard, random } => self.move_request(shard, random),
             MembershipChange::InstallRelease { node } => {
-                self.sim_cluster.hosts[node].release = Release::NEXT;
-                let downtime = self.rng.delay(0, 1_000);
+                self.sim_cluster.hosts[node].release = ReleaseVersions::NEXT_RELEASE;
+                let downtime = self.rng.random_duration(0, 1_000);
                 return self.stop(node, false, downtime).await;
             }
             MembershipChange::Upgrade => Some(OperatorRequest::Upgrade(wire::UpgradeRequest::default())),
@@ -88,7 +88,7 @@ impl SimRun {
                 else {
                     return;
                 };
-                self.trace.cover("node of a new shard killed during the split");
+                self.trace.record_coverage("node of a new shard killed during the split");
                 return self.stop(index, false, Duration::from_millis(down_ms)).await;
             }
             MembershipChange::CancelSplit { delay_ms } => {
@@ -100,18 +100,20 @@ impl SimRun {
         };
         match operator_request {
             Some(operator_request) => self.spawn_request(operator_request),
-            None => self.trace.cover("membership change not possible"),
+            None => self.trace.record_coverage("membership change not possible"),
         }
     }
 
     /// Waits for a split to start, and then for a further delay. Returns the new shard.
     async fn await_split(&mut self, delay_ms: u64) -> Option<ShardEntry> {
         for _round in 0..SPLIT_START_ROUNDS {
-            if let Some(shard_split) = self.directory().and_then(|directory| directory.shard_split.clone()) {
+            if let Some(shard_split) =
+                self.cluster_directory().and_then(|directory| directory.shard_split.clone())
+            {
                 tokio::time::sleep(Duration::from_millis(delay_ms)).await;
                 return Some(shard_split.shard);
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         None
     }
@@ -130,14 +132,17 @@ impl SimRun {
                 if result != Ok(ChangeOutcome::NodeUnresponsive) {
                     break;
                 }
-                operator.context.trace.cover("membership change rejected because of an unresponsive node");
-                tokio::time::sleep(operator.rng.delay(100, 1_000)).await;
+                operator
+                    .context
+                    .trace
+                    .record_coverage("membership change rejected because of an unresponsive node");
+                tokio::time::sleep(operator.rng.random_duration(100, 1_000)).await;
                 result = operator
                     .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
                     .await;
             }
             let is_rejected = result != Ok(ChangeOutcome::Accepted);
-            operator.context.trace.cover(match (&operator_request, is_rejected) {
+            operator.context.trace.record_coverage(match (&operator_request, is_rejected) {
                 (OperatorRequest::Upgrade(_), true) => "upgrade rejected because a node does not support it",
                 (_, true) => "membership change rejected",
                 (OperatorRequest::Join(_), _) => "node joined",
@@ -156,13 +161,13 @@ impl SimRun {
         let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
         self.clients.push(tokio::spawn(async move {
             for _backup in 0..count {
-                tokio::time::sleep(operator.rng.delay(0, 200)).await;
+                tokio::time::sleep(operator.rng.random_duration(0, 200)).await;
                 let endpoint = operator.context.random_endpoint(&mut operator.rng);
                 let Some(endpoint) = endpoint else { continue };
                 let trace = operator.context.trace.clone();
                 let result = tokio::select! {
                     biased;
-                    () = endpoint.disk_session.ended() => Err("the node has stopped".to_owned()),
+                    () = endpoint.disk_session.wait_until_ended() => Err("the node has stopped".to_owned()),
                     result = tokio::time::timeout(BACKUP_TIMEOUT, backups::take_and_check(&endpoint, &trace)) => {
                         result.unwrap_or_else(|_elapsed| Err("timed out".to_owned()))
                     }
@@ -177,8 +182,8 @@ impl SimRun {
     /// Returns whether the newer release's behaviour is active, if there is one; by now every node has it
     /// installed. The version of an abandoned node is unknown, so the old behaviour then stays active.
     pub(super) async fn is_upgraded(&self) -> bool {
-        let Some(directory) = self.directory() else { return false };
-        let is_old = self.sim_cluster.hosts.iter().all(|host| host.release == Release::CURRENT);
+        let Some(directory) = self.cluster_directory() else { return false };
+        let is_old = self.sim_cluster.hosts.iter().all(|host| host.release == ReleaseVersions::CURRENT);
         if is_old || self.has_unreplaced_node(&directory) {
             return true;
         }
@@ -201,7 +206,7 @@ impl SimRun {
         self.client_context.add_endpoint();
         self.start(index).await;
         let id = self.sim_cluster.hosts[index].id;
-        let address = address(id).to_string();
+        let address = node_peer_address(id).to_string();
         wire::Node { id, peer_address: address.clone(), client_address: address }
     }
 
@@ -209,7 +214,7 @@ impl SimRun {
     /// another replacement is in progress, so that a quorum of every shard keeps its disks.
     async fn lose_and_replace_node(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
         let id = self.sim_cluster.hosts[node].id;
-        let directory = self.directory()?;
+        let directory = self.cluster_directory()?;
         // The identity of its data directory is recorded shortly after it joins.
         if restarts_empty && !directory.is_identified(NodeId(id)) {
             return None;
@@ -236,11 +241,11 @@ impl SimRun {
     async fn restart_with_empty_disk(&mut self, node: usize) {
         self.sim_cluster.hosts[node].disk = MemoryDisk::new();
         self.sim_cluster.start(node).await;
-        tokio::time::sleep(self.rng.delay(500, 3_000)).await;
+        tokio::time::sleep(self.rng.random_duration(500, 3_000)).await;
         let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
         let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
         if rejected.any(|(_, cause, _)| cause == PeerRejection::DifferentDataDirectory) {
-            self.trace.cover("node with a lost disk rejected");
+            self.trace.record_coverage("node with a lost disk rejected");
         }
         self.sim_cluster.stop(node, true).await;
     }
@@ -257,7 +262,7 @@ impl SimRun {
 
     /// Builds a request for a new shard on three eligible nodes.
     fn split_request(&mut self, random: usize) -> Option<OperatorRequest> {
-        let directory = self.directory()?;
+        let directory = self.cluster_directory()?;
         let mut nodes = self.eligible_nodes(&directory);
         let count = nodes.len();
         nodes.rotate_left(random.checked_rem(count)?);
@@ -268,19 +273,19 @@ impl SimRun {
 
     /// Updates the shard count, once the cluster is reconciled and every node has the current directory.
     pub(super) fn update_shard_count(&mut self) {
-        let Some(directory) = self.directory() else { return };
+        let Some(directory) = self.cluster_directory() else { return };
         // An abandoned split uses up a number, and may have converted reservations.
         let highest = directory.next_shard() - 1;
         if highest > self.sim_cluster.shards {
             if directory.shards.len() > self.sim_cluster.shards as usize {
-                self.trace.cover("shard created by a split");
+                self.trace.record_coverage("shard created by a split");
             }
             (self.sim_cluster.shards, self.sim_cluster.has_split) = (highest, true);
         }
     }
 
     fn move_request(&self, shard: u32, random: usize) -> Option<OperatorRequest> {
-        let directory = self.directory()?;
+        let directory = self.cluster_directory()?;
         let replicas = &directory.shards.iter().find(|entry| entry.group == shard)?.wanted;
         let others: Vec<u64> =
             self.eligible_nodes(&directory).into_iter().filter(|node| !replicas.contains(node)).collect();

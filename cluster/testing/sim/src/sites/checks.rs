@@ -1,7 +1,7 @@
 //! Invariants checked after failover to the second site, and after the first site returns.
 
-use super::{FAILOVER_TIMEOUT, NODES, TwoSiteRun, collect_files, copy_file};
-use crate::clients::{History, POST_OR_VOID, status_of};
+use super::{FAILOVER_TIMEOUT, NODES_PER_SITE, TwoSiteRun, collect_files, copy_file};
+use crate::clients::{ClientHistory, POST_OR_VOID, decode_transfer_status};
 use crate::oracle;
 use fen_api::findings::{Finding, FindingCode, of_verify_response};
 use fen_api::wire::cluster_server::Cluster;
@@ -30,7 +30,7 @@ struct SentPayment {
 }
 
 impl SentPayment {
-    fn all(history: &History) -> BTreeMap<TransferId, Self> {
+    fn all_from_history(history: &ClientHistory) -> BTreeMap<TransferId, Self> {
         let mut payments: BTreeMap<TransferId, Self> = BTreeMap::new();
         for order in &history.transfers {
             let sent = payments.entry(order.transfer.id).or_default();
@@ -39,13 +39,14 @@ impl SentPayment {
                 sent.is_unacknowledged = true;
                 continue;
             };
-            let is_created = match status_of(result) {
+            let is_created = match decode_transfer_status(result) {
                 Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => true,
                 // A chain posted by an earlier attempt reports `Exists` for one event and a linked failure
                 // for the others.
                 Some(CreateTransferStatus::LinkedEventFailed) => {
                     let chain = &history.transfers[order.chain.clone()];
-                    let mut statuses = chain.iter().filter_map(|event| status_of(event.response?.1));
+                    let mut statuses =
+                        chain.iter().filter_map(|event| decode_transfer_status(event.response?.1));
                     statuses.any(|status| status == CreateTransferStatus::Exists)
                 }
                 _ => false,
@@ -89,7 +90,7 @@ impl TwoSiteRun {
     async fn missing_payments(&mut self) -> Result<BTreeSet<TransferId>, String> {
         let payments: Vec<(TransferId, SentPayment)> = {
             let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
-            SentPayment::all(&history).into_iter().collect()
+            SentPayment::all_from_history(&history).into_iter().collect()
         };
         let mut missing_payments = BTreeSet::new();
         for chunk in payments.chunks(200) {
@@ -139,7 +140,7 @@ impl TwoSiteRun {
             {
                 return Ok(found.into_inner().found);
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         Err("no node responded to the transfer lookup".to_owned())
     }
@@ -151,7 +152,7 @@ impl TwoSiteRun {
             if started.elapsed() > FAILOVER_TIMEOUT {
                 return Err("cross-shard transfers are still in flight after the timeout".to_owned());
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         oracle::check_clearing(&self.sites[1]).await;
         let verified = loop {
@@ -160,7 +161,7 @@ impl TwoSiteRun {
             {
                 break verified;
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         };
         let lost = self.sites[1].hosts.iter().filter(|host| host.lost.is_some());
         let lost: Vec<u64> = lost.map(|host| host.id).collect();
@@ -182,12 +183,12 @@ impl TwoSiteRun {
         let mut restored = 0;
         for host in &mut self.sites[0].hosts {
             if let Some((image, _)) = host.image.take() {
-                self.trace.fault("OldDisk", &format!("node {} of the first site", host.id));
+                self.trace.record_fault("OldDisk", &format!("node {} of the first site", host.id));
                 host.disk = image;
                 restored += 1;
             }
         }
-        if restored > NODES / 2 {
+        if restored > NODES_PER_SITE / 2 {
             self.sites[0].log_record.clear();
         }
     }
@@ -203,7 +204,7 @@ impl TwoSiteRun {
         if found.is_empty() {
             // Nothing from its archive was ever copied, so the site must be fenced manually
             // (`fen cluster fence`).
-            self.trace.cover("site not fenced by its archive");
+            self.trace.record_coverage("site not fenced by its archive");
             return Ok(());
         }
         let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("the fence file is missing")?;
@@ -212,7 +213,7 @@ impl TwoSiteRun {
         if has_stale_disks {
             self.restore_first_site_from_images();
         }
-        for index in 0..NODES {
+        for index in 0..NODES_PER_SITE {
             self.sites[0].start(index).await;
         }
         let first_payment = {
@@ -223,8 +224,8 @@ impl TwoSiteRun {
         let mut listed = BTreeSet::new();
         let mut from = feed.to_owned();
         while started.elapsed() < FAILOVER_TIMEOUT {
-            for index in 0..NODES {
-                let Some(endpoint) = self.sites[0].endpoint(index) else { continue };
+            for index in 0..NODES_PER_SITE {
+                let Some(endpoint) = self.sites[0].client_endpoint(index) else { continue };
                 let packed = records::pack_transfers(first_payment.as_slice());
                 let pay = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records: packed };
                 if Ledger::submit(&endpoint.gateway, Request::new(pay)).await.is_ok() {
@@ -252,7 +253,7 @@ impl TwoSiteRun {
                     };
                 }
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         // If most disks are stale copies, no node may be able to report the losses.
         if has_stale_disks {

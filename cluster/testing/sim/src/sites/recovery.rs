@@ -10,12 +10,12 @@ mod suspense;
 mod topology;
 
 use super::{
-    CLOCK_TOLERANCE_MS, FAILOVER_TIMEOUT, NODES, STANDBY_SITE, TwoSiteRun, collect_files, copy_file,
+    CLOCK_TOLERANCE_MS, FAILOVER_TIMEOUT, NODES_PER_SITE, STANDBY_SITE, TwoSiteRun, collect_files, copy_file,
 };
 use crate::clients::SimClient;
 use crate::run::RunOutcome;
 use crate::sim_cluster::SimCluster;
-use crate::trace::Trace;
+use crate::trace::RunTrace;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_book::{Transfer, TransferFlags};
@@ -23,7 +23,7 @@ use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::clock::ProposalClock as _;
 use fen_cluster::shard::ShardMachine;
 use fen_cluster::shard::shard_dir::ShardDir;
-use fen_net::Release;
+use fen_net::ReleaseVersions;
 use fen_raft::Executor;
 use fen_store::disk::{Disk as _, MemoryDisk};
 use fen_store::disk_space::DiskSpace;
@@ -52,7 +52,7 @@ enum RecoveryKind {
 /// The records of each shard, in order.
 type ShardRecords = BTreeMap<u32, Vec<Transfer>>;
 
-fn records_of(machine: &ShardMachine) -> Vec<Transfer> {
+fn open_chunk_records(machine: &ShardMachine) -> Vec<Transfer> {
     let chunk = machine.shard().book().tail().open_chunk();
     assert_eq!(chunk.number, 0, "a run fits in one chunk");
     chunk.records.clone()
@@ -64,7 +64,7 @@ async fn read_live_records(site: &SimCluster) -> ShardRecords {
     for (node, _) in site.hosts.iter().filter_map(|host| host.running.as_ref()) {
         for proposer in node.context().router.proposers() {
             let records =
-                proposer.group().read_local(|machine| records_of(machine)).await.unwrap_or_default();
+                proposer.group().read_local(|machine| open_chunk_records(machine)).await.unwrap_or_default();
             let longest = books.entry(proposer.group().id().0).or_default();
             if records.len() > longest.len() {
                 *longest = records;
@@ -77,14 +77,20 @@ async fn read_live_records(site: &SimCluster) -> ShardRecords {
 /// Reads the shards from the disks of nodes that have not started yet.
 fn read_records_from_disk(site: &SimCluster) -> std::io::Result<ShardRecords> {
     let (host, mut books) = (&site.hosts[0], ShardRecords::new());
-    let disk = Arc::new(host.disk.image());
+    let disk = Arc::new(host.disk.durable_copy());
     for name in disk.list(Path::new("shards"))? {
         let group: u32 = name.parse().map_err(std::io::Error::other)?;
         let directory = ShardDir::open(disk.clone(), Path::new("shards").join(name))?;
         let (executor, space) = (Executor::Tasks(host.latency.clone()), DiskSpace::default());
         books.insert(
             group,
-            records_of(&ShardMachine::open(group, Release::CURRENT.behaviour, executor, directory, &space)?),
+            open_chunk_records(&ShardMachine::open(
+                group,
+                ReleaseVersions::CURRENT.behaviour,
+                executor,
+                directory,
+                &space,
+            )?),
         );
     }
     Ok(books)
@@ -130,7 +136,7 @@ fn check_prefix(recovered: &ShardRecords, real: &ShardRecords) -> Result<(), Str
 }
 
 impl TwoSiteRun {
-    async fn supervise_until(
+    async fn supervise_until_condition(
         &mut self,
         goal: &str,
         is_reached: impl Fn(&Self) -> bool,
@@ -141,12 +147,12 @@ impl TwoSiteRun {
                 let standby = self.standby_status().and_then(|status| status.standby);
                 return Err(format!("timed out waiting until {goal}; the standby: {standby:?}"));
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         Ok(())
     }
 
-    fn heal(&mut self) {
+    fn end_network_and_link_faults(&mut self) {
         (self.network_heals_at, self.link_down_until, self.loses_files) =
             (Some(Instant::now()), Instant::now(), false);
     }
@@ -156,21 +162,23 @@ impl TwoSiteRun {
         &mut self,
         clients: &[JoinHandle<()>],
     ) -> Result<BTreeSet<fen_book::TransferId>, String> {
-        let is_settled = |run: &Self| run.directories(1).all(|directory| directory.shard_split.is_none());
-        self.supervise_until("the recovered site has no split in progress", is_settled).await?;
+        let is_settled =
+            |run: &Self| run.cluster_directory_views(1).all(|directory| directory.shard_split.is_none());
+        self.supervise_until_condition("the recovered site has no split in progress", is_settled).await?;
         self.supervise_for(Duration::from_secs(1)).await;
         clients.iter().for_each(JoinHandle::abort);
-        let highest = self.directories(1).map(|directory| directory.next_shard() - 1).max().unwrap_or(0);
+        let highest =
+            self.cluster_directory_views(1).map(|directory| directory.next_shard() - 1).max().unwrap_or(0);
         self.sites[1].shards = highest;
         self.check_second_site().await
     }
 
     async fn recover_by_failover(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
         if self.rng.chance(500_000) {
-            self.heal();
+            self.end_network_and_link_faults();
             self.copy_archive();
         }
-        let added = NODES..self.sites[0].hosts.len();
+        let added = NODES_PER_SITE..self.sites[0].hosts.len();
         for index in added.clone() {
             self.sites[0].stop(index, true).await;
         }
@@ -186,7 +194,7 @@ impl TwoSiteRun {
         }
         self.restart_first_site(&takeover.feed, &missing).await?;
         // A site that its archive cannot fence is still stopped, but the real records are on its disks.
-        for index in 0..NODES {
+        for index in 0..NODES_PER_SITE {
             self.sites[0].start(index).await;
         }
         self.supervise_for(Duration::from_secs(3)).await;
@@ -204,7 +212,7 @@ impl TwoSiteRun {
 
     /// Fences the primary, whatever it is doing, and promotes the standby.
     async fn recover_by_switchover(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
-        self.heal();
+        self.end_network_and_link_faults();
         let fence =
             wire::FenceRequest { cluster: self.sites[0].cluster_id.clone(), ..wire::FenceRequest::default() };
         self.retry_until_accepted(0, async |gateway| {
@@ -215,7 +223,7 @@ impl TwoSiteRun {
             let mut nodes = run.sites[0].hosts.iter().filter_map(|host| host.running.as_ref());
             nodes.any(|(node, _)| node.context().status().fence.is_some_and(|fence| fence.stopped_at > 0))
         };
-        self.supervise_until("the primary confirms the fence", has_stopped).await?;
+        self.supervise_until_condition("the primary confirms the fence", has_stopped).await?;
         self.sites[0].is_lost = true;
         self.update_client_endpoints();
         self.retry_until_accepted(1, async |gateway| {
@@ -223,7 +231,7 @@ impl TwoSiteRun {
         })
         .await?;
         let takeover_of = |run: &Self| run.standby_status().and_then(|status| status.takeover);
-        self.supervise_until("the standby takes over", |run| takeover_of(run).is_some()).await?;
+        self.supervise_until_condition("the standby takes over", |run| takeover_of(run).is_some()).await?;
         let takeover = takeover_of(self).unwrap_or_default();
         if !takeover.is_lossless {
             return Err("a planned switchover is not reported as lossless".to_owned());
@@ -248,7 +256,7 @@ impl TwoSiteRun {
         until_ms: u64,
         clients: &[JoinHandle<()>],
     ) -> Result<(), String> {
-        self.heal();
+        self.end_network_and_link_faults();
         clients.iter().for_each(JoinHandle::abort);
         self.supervise_for(SETTLING_TIME).await;
         let nanoseconds = self.sites[0].hosts[0].clock.now() - (self.now_ms() - until_ms) * 1_000_000;
@@ -284,14 +292,14 @@ impl TwoSiteRun {
     }
 }
 
-async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, String> {
+async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &RunTrace) -> Result<u64, String> {
     let mut sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
     let client = |number| SimClient::new(seed, number, sim.client_context.clone());
     let clients: Vec<_> = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
     let recovery =
         [RecoveryKind::Failover, RecoveryKind::Switchover, RecoveryKind::Restore, RecoveryKind::Shard]
-            [sim.rng.index(4)];
-    let pause = sim.rng.delay(100, 1_000);
+            [sim.rng.random_index(4)];
+    let pause = sim.rng.random_duration(100, 1_000);
     sim.supervise_for(pause).await;
     if matches!(recovery, RecoveryKind::Restore | RecoveryKind::Shard) {
         sim.take_backup(directory).await;
@@ -303,12 +311,12 @@ async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &Trace) -> Re
         if sim.rng.chance(600_000) {
             sim.inject_fault().await;
         }
-        let pause = sim.rng.delay(50, 2_000);
+        let pause = sim.rng.random_duration(50, 2_000);
         sim.supervise_for(pause).await;
-        let change = TopologyChange::draw(&mut sim.rng);
+        let change = TopologyChange::choose_random(&mut sim.rng);
         sim.change_topology(change).await?;
         requested_ms = sim.now_ms();
-        trace.cover(&format!("{change:?} before {recovery:?}"));
+        trace.record_coverage(&format!("{change:?} before {recovery:?}"));
     }
     // A split takes a few hundred milliseconds without faults.
     let delay_ms = if sim.rng.chance(500_000) { sim.rng.below(600) } else { sim.rng.below(6_000) };
@@ -327,8 +335,9 @@ async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &Trace) -> Re
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let directory = super::scratch_directory(seed);
-    let outcome =
-        super::simulate(seed, verbose, async |trace| run_recovery_scenario(&directory, seed, trace).await);
+    let outcome = super::simulate_scenario(seed, verbose, async |trace| {
+        run_recovery_scenario(&directory, seed, trace).await
+    });
     drop(std::fs::remove_dir_all(&directory));
     outcome
 }

@@ -86,7 +86,7 @@ fn to_usize(limit: u32) -> usize {
 impl WorkList {
     fn new(book: &Book, sort: &str, limit: u32, page: &CasePage) -> Self {
         Self {
-            business_date: book.loans().business_date().and_then(Date::of),
+            business_date: book.loans().business_date().and_then(Date::from_business_date),
             sort: sort.to_owned(),
             limit,
             total: page.total,

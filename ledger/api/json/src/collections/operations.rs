@@ -14,7 +14,7 @@ pub(super) fn parse_officer_or_branch(json: &Json, path: &FieldPath) -> Result<S
     if is_valid_label(label) {
         Ok(label.to_owned())
     } else {
-        Err(path.error(format!("must be at most {LABEL_BYTES_MAX} bytes, without control characters")))
+        Err(path.field_error(format!("must be at most {LABEL_BYTES_MAX} bytes, without control characters")))
     }
 }
 
@@ -25,19 +25,19 @@ pub(crate) fn parse_collection_command(
 ) -> Result<CollectionCaseOperation, FieldError> {
     let act = if op == WriteOperation::AssignLoan {
         CollectionAction::Assign {
-            officer: fields.optional("officer", parse_officer_or_branch)?,
-            branch: fields.optional("branch", parse_officer_or_branch)?,
+            officer: fields.parse_optional("officer", parse_officer_or_branch)?,
+            branch: fields.parse_optional("branch", parse_officer_or_branch)?,
         }
     } else if op == WriteOperation::PromiseToPay {
         CollectionAction::Promise {
-            id: fields.required("id", id)?,
-            amount: Amount::new(fields.required("amount", parse_integer)?),
-            due_on: fields.required("due_on", parse_date)?,
+            id: fields.parse_required("id", id)?,
+            amount: Amount::new(fields.parse_required("amount", parse_integer)?),
+            due_on: fields.parse_required("due_on", parse_date)?,
         }
     } else {
         CollectionAction::Remind
     };
-    Ok(CollectionCaseOperation { loan_id: fields.required("loan_id", id)?, act })
+    Ok(CollectionCaseOperation { loan_id: fields.parse_required("loan_id", id)?, act })
 }
 
 /// Appends the fields of an applied operation for the change feed.

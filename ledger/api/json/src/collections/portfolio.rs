@@ -120,7 +120,7 @@ fn add_saturating(sum: &mut MinorUnits, amount: MinorUnits) {
 }
 
 fn business_date(book: &Book) -> Option<Date> {
-    book.loans().business_date().and_then(Date::of)
+    book.loans().business_date().and_then(Date::from_business_date)
 }
 
 /// Returns the last day of the month with this [`month_number`].
@@ -150,7 +150,7 @@ fn is_current_or_closed_month(month_end: Option<Date>, business_date: Option<Dat
 }
 
 impl QualityRow {
-    fn of(figure: &CollectionsReportTotal) -> Option<Self> {
+    fn from_report_total(figure: &CollectionsReportTotal) -> Option<Self> {
         let (amount, ledger, month_end) =
             (MinorUnits(figure.tally.amount), figure.ledger.get(), figure.month_end.map(Date));
         let ageing = vec![MinorUnits(0); DAYS_PAST_DUE_BUCKETS.len()];
@@ -187,7 +187,7 @@ impl QualityRow {
         add_saturating(&mut self.written_off, other.written_off);
     }
 
-    fn with_ratios(mut self) -> Self {
+    fn with_calculated_ratios(mut self) -> Self {
         let from_bucket =
             |bucket: usize| MinorUnits(self.ageing.iter().skip(bucket).map(|amount| amount.0).sum::<i128>());
         (self.principal, self.par_30, self.par_90) = (from_bucket(0), from_bucket(2), from_bucket(4));
@@ -200,10 +200,10 @@ impl QualityRow {
 
 impl PortfolioQuality {
     /// Calculates the report of a book.
-    pub fn of(book: &Book, query: &PortfolioQuery) -> Self {
+    pub fn from_book(book: &Book, query: &PortfolioQuery) -> Self {
         Self::from_summed_rows(
             business_date(book),
-            monthly_portfolio_totals(book, query).iter().filter_map(QualityRow::of).collect(),
+            monthly_portfolio_totals(book, query).iter().filter_map(QualityRow::from_report_total).collect(),
         )
     }
 
@@ -218,7 +218,7 @@ impl PortfolioQuality {
             let key = group_key(row.ledger, &row.group, row.month_end);
             sums.entry(key).and_modify(|sum| sum.add_row_totals(&row)).or_insert(row);
         }
-        Self { business_date, rows: sums.into_values().map(QualityRow::with_ratios).collect() }
+        Self { business_date, rows: sums.into_values().map(QualityRow::with_calculated_ratios).collect() }
     }
 }
 
@@ -275,7 +275,7 @@ impl RollRates {
 
 impl VintagePoint {
     /// Returns the point of a vintage at the end of a month, from all of the vintage's figures.
-    fn of(figures: &[&CollectionsReportTotal], month: i32) -> Option<Self> {
+    fn from_report_totals(figures: &[&CollectionsReportTotal], month: i32) -> Option<Self> {
         let (first, end) = (figures.first()?, last_day_of_numbered_month(month)?);
         let selected = |measure: Measure, is_cumulative: bool| {
             let is_counted = move |day: Day| day == end || (is_cumulative && day < end);
@@ -342,7 +342,9 @@ impl VintageCurves {
         }
         let mut rows = Vec::new();
         for ((_, _, vintage), figures) in &vintages {
-            rows.extend((*vintage..=last).filter_map(|month| VintagePoint::of(figures, month)));
+            rows.extend(
+                (*vintage..=last).filter_map(|month| VintagePoint::from_report_totals(figures, month)),
+            );
         }
         Self::from_summed_points(today, rows)
     }

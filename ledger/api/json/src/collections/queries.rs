@@ -1,7 +1,7 @@
 //! The parameters of work lists and portfolio reports.
 
 use super::operations::parse_officer_or_branch;
-use crate::line::{Field, field_values};
+use crate::line::{JsonField, field_values};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::terms::parse_date;
 use crate::{FieldError, FieldPath, Json, id, parse_id, parse_integer, parse_string, write_json_string};
@@ -92,7 +92,7 @@ fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, Field
     if number <= max {
         Ok(number)
     } else {
-        Err(FieldPath::Root.field(name).error(format!("exceeds the maximum of {max}")))
+        Err(FieldPath::Root.field(name).field_error(format!("exceeds the maximum of {max}")))
     }
 }
 
@@ -100,7 +100,7 @@ fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, Field
 fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
     let Json::Text(ids) = json else { return Ok(vec![id(json, path)?]) };
     let ids = ids.split(',').map(str::trim).filter(|id| !id.is_empty());
-    ids.map(|id| parse_id(id).map_err(|reason| path.error(reason))).collect()
+    ids.map(|id| parse_id(id).map_err(|reason| path.field_error(reason))).collect()
 }
 
 fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
@@ -112,7 +112,7 @@ fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<
 }
 
 fn parse_cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
-    parse_string(json, path)?.parse().map_err(|reason: String| path.error(reason))
+    parse_string(json, path)?.parse().map_err(|reason: String| path.field_error(reason))
 }
 
 fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, FieldError> {
@@ -120,19 +120,19 @@ fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, 
     WorkListSortOrder::ALL
         .into_iter()
         .find(|sort| sort.name() == name)
-        .ok_or_else(|| path.error("must be days or amount"))
+        .ok_or_else(|| path.field_error("must be days or amount"))
 }
 
 fn parse_group_by(json: &Json, path: &FieldPath) -> Result<GroupBy, FieldError> {
     let name = parse_string(json, path)?;
     let found = GroupBy::ALL.into_iter().find(|by| by.name() == name);
-    found.ok_or_else(|| path.error("must be total, product, officer or branch"))
+    found.ok_or_else(|| path.field_error("must be total, product, officer or branch"))
 }
 
 fn parse_month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
     Some(parse_date(json, path)?)
         .filter(|day| day.is_month_end())
-        .ok_or_else(|| path.error("must be the last day of a month"))
+        .ok_or_else(|| path.field_error("must be the last day of a month"))
 }
 
 /// Formats the loan filter and the other parameters of a query as JSON fields with string values. Omits unset ones.
@@ -168,7 +168,7 @@ impl ReportRequest for WorkListQuery {
         CURSOR_PARAMETER,
     ]);
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         let names = [
             "product_ids",
             "officer",
@@ -221,7 +221,7 @@ impl ReportRequest for LoansDueSoonQuery {
         CURSOR_PARAMETER,
     ]);
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         let [products, officer, branch, days, limit, after] =
             field_values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
         Ok(Self {
@@ -252,7 +252,7 @@ impl ReportRequest for PortfolioQuery {
         QueryParameter::new("months", "u16:0..600", "The number of earlier month-ends to include"),
     ]);
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         let [products, officer, branch, by, as_of, months] =
             field_values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
         Ok(Self {

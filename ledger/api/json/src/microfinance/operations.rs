@@ -17,12 +17,12 @@ use std::fmt::Write as _;
 /// Parses the fields of an operation other than `account_id` and `effective_on`.
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
 pub(crate) fn parse_microfinance_action(op: Op, fields: &ObjectFields) -> Result<Action, FieldError> {
-    let number = |name: &str| fields.required(name, id);
-    let amount = |name: &str| fields.required(name, parse_minor_units).map(Amount::new);
+    let number = |name: &str| fields.parse_required(name, id);
+    let amount = |name: &str| fields.parse_required(name, parse_minor_units).map(Amount::new);
     let loan = || number("loan_id");
     let guarantor = || number("guarantor_account_id").map(AccountId::new);
     let owner = || {
-        let specified = fields.optional("owner_account_id", id)?;
+        let specified = fields.parse_optional("owner_account_id", id)?;
         specified.map_or_else(|| number("account_id"), Ok).map(AccountId::new)
     };
     Ok(match op {
@@ -44,7 +44,7 @@ pub(crate) fn parse_microfinance_action(op: Op, fields: &ObjectFields) -> Result
         }
         Op::PutCollateral => Action::PutCollateral {
             collateral_id: number("collateral_id")?,
-            kind: fields.required("kind", parse_collateral_kind)?,
+            kind: fields.parse_required("kind", parse_collateral_kind)?,
             value: amount("value")?,
         },
         Op::PledgeCollateral => Action::PledgeCollateral {
@@ -58,49 +58,51 @@ pub(crate) fn parse_microfinance_action(op: Op, fields: &ObjectFields) -> Result
             owner: owner()?,
             collateral_id: number("collateral_id")?,
         },
-        Op::SetGroup => Action::SetGroup { members: fields.required("members", parse_group_members)? },
+        Op::SetGroup => Action::SetGroup { members: fields.parse_required("members", parse_group_members)? },
         Op::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
         Op::CallGroup => Action::CallGroup { id: number("id")?, loan_id: loan()? },
         Op::SetCoverPolicy => {
             Action::SetCoverPolicy { product_id: number("product_id")?, policy: parse_cover_policy(fields)? }
         }
-        _ => return Err(fields.path_of("op").error("is not an operation on an agreement")),
+        _ => return Err(fields.path_of("op").field_error("is not an operation on an agreement")),
     })
 }
 
 fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError> {
-    let minimum = fields.optional("minimum", parse_minor_units)?;
+    let minimum = fields.parse_optional("minimum", parse_minor_units)?;
     let terms = TakingsTerms {
-        amount: Amount::new(fields.required("amount", parse_minor_units)?),
-        fee: Amount::new(fields.required("fee", parse_minor_units)?),
-        share: fields.required("share", parse_percent)?,
-        final_on: fields.required("final_on", parse_date)?,
+        amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
+        fee: Amount::new(fields.parse_required("fee", parse_minor_units)?),
+        share: fields.parse_required("share", parse_percent)?,
+        final_on: fields.parse_required("final_on", parse_date)?,
         minimum: Amount::new(minimum.unwrap_or(0)),
-        period_days: fields.optional("period_days", parse_integer)?.unwrap_or(30),
-        yearly_takings: Amount::new(fields.optional("yearly_takings", parse_minor_units)?.unwrap_or(0)),
-        year_days: fields.optional("year_days", parse_integer)?.unwrap_or(365),
-        sale_code: fields.optional("sale_code", parse_integer)?.unwrap_or(0),
+        period_days: fields.parse_optional("period_days", parse_integer)?.unwrap_or(30),
+        yearly_takings: Amount::new(fields.parse_optional("yearly_takings", parse_minor_units)?.unwrap_or(0)),
+        year_days: fields.parse_optional("year_days", parse_integer)?.unwrap_or(365),
+        sale_code: fields.parse_optional("sale_code", parse_integer)?.unwrap_or(0),
     };
-    let divisor: Option<u16> = fields.optional("minimum_divisor", parse_integer)?;
+    let divisor: Option<u16> = fields.parse_optional("minimum_divisor", parse_integer)?;
     if divisor.is_some_and(|divisor| divisor == 0 || minimum.is_some()) {
         return Err(fields
             .path_of("minimum_divisor")
-            .error("must be at least 1, and cannot be combined with minimum"));
+            .field_error("must be at least 1, and cannot be combined with minimum"));
     }
     let terms = divisor.map_or(terms, |divisor| terms.with_minimum_divisor(divisor));
     match terms.first_contradiction() {
         Some(MicrofinanceStatus::YearlyTakingsOutOfRange) if terms.yearly_takings.get() <= MONEY_MAX => {
             let reason = "conflicts with amount and share: repayment would take more than 30,000 days";
-            Err(fields.path_of("yearly_takings").error(reason))
+            Err(fields.path_of("yearly_takings").field_error(reason))
         }
-        Some(status) => Err(fields.path_of(status.field()).error(status.reason())),
+        Some(status) => Err(fields.path_of(status.field()).field_error(status.reason())),
         None => Ok(terms),
     }
 }
 
 fn parse_cover_policy(fields: &ObjectFields) -> Result<ProvisionCoverPolicy, FieldError> {
-    let weight = |name: &str| match fields.optional(name, parse_percent)? {
-        Some(weight) if weight.exceeds_hundred() => Err(fields.path_of(name).error("must be at most 100")),
+    let weight = |name: &str| match fields.parse_optional(name, parse_percent)? {
+        Some(weight) if weight.exceeds_hundred() => {
+            Err(fields.path_of(name).field_error("must be at most 100"))
+        }
         weight => Ok(weight.unwrap_or(Percent::ZERO)),
     };
     Ok(ProvisionCoverPolicy {
@@ -114,15 +116,14 @@ fn parse_collateral_kind(json: &Json, path: &FieldPath) -> Result<CollateralKind
     let name = parse_string(json, path)?;
     CollateralKind::from_name(name).ok_or_else(|| {
         let names: Vec<&str> = CollateralKind::ALL.iter().map(|kind| kind.name()).collect();
-        path.error(format!("'{name}' is not one of {}", names.join(", ")))
+        path.field_error(format!("'{name}' is not one of {}", names.join(", ")))
     })
 }
 
 fn parse_group_members(json: &Json, path: &FieldPath) -> Result<Vec<AccountId>, FieldError> {
     if expect_list(json, path)?.len() >= GROUP_MEMBERS_MAX {
-        return Err(
-            path.error(format!("a group has at most {GROUP_MEMBERS_MAX} members, including its leader"))
-        );
+        return Err(path
+            .field_error(format!("a group has at most {GROUP_MEMBERS_MAX} members, including its leader")));
     }
     Ok(parse_each(json, path, id)?.into_iter().map(AccountId::new).collect())
 }

@@ -111,7 +111,7 @@ pub fn format_portfolio(portfolio: &Portfolio) -> String {
 pub fn portfolio_with_models(portfolio: &Portfolio, models: &[ModelReport]) -> String {
     to_json(&PortfolioResponse {
         models: models.to_vec(),
-        as_of: portfolio.as_of.and_then(Date::of),
+        as_of: portfolio.as_of.and_then(Date::from_business_date),
         products: portfolio.products.to_response(),
     })
 }

@@ -14,7 +14,7 @@ use crate::collections::{
     VintageCurves, WorkList, WorkListQuery,
 };
 use crate::decisions::DecisionResponse;
-use crate::line::{Field, field_values, only_field_value, parse_lookup_ids};
+use crate::line::{JsonField, field_values, only_field_value, parse_lookup_ids};
 use crate::loan_queries::{
     LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
 };
@@ -172,7 +172,7 @@ macro_rules! reports {
             }
 
             /// Parses the fields of a request line. Returns `None` if `op` is not a report.
-            pub(crate) fn parse_request_fields(op: &str, fields: &[Field]) -> Option<Result<Self, FieldError>> {
+            pub(crate) fn parse_request_fields(op: &str, fields: &[JsonField]) -> Option<Result<Self, FieldError>> {
                 match op {
                     $($op => Some(<$type>::parse_request_fields(fields).map(Self::$name)),)*
                     _ => None,
@@ -245,11 +245,11 @@ reports! {
 
     /// The spending rules, holds and customer restrictions of each account.
     "lookup_rules" "/v1/accounts/{id}/rules" Account
-    Rules(ids: Vec<AccountId>) -> AgreementsResponse, MERGE_BY_ID, |book| ids.iter().map(|id| AgreementsResponse::of(book, *id)).collect();
+    Rules(ids: Vec<AccountId>) -> AgreementsResponse, MERGE_BY_ID, |book| ids.iter().map(|id| AgreementsResponse::for_account(book, *id)).collect();
 
     /// Loans as of the business date, with their instalments.
     "lookup_loans" "/v1/loans/{what}" Loan
-    Loans(ids: Vec<LoanId>) -> LoanResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanResponse::of(book, *id)).collect();
+    Loans(ids: Vec<LoanId>) -> LoanResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanResponse::from_book(book, *id)).collect();
 
     /// The amount that settles a loan on the business date or a later date.
     "quote_loan" "/v1/loans/{what}/quote" Loan
@@ -299,7 +299,7 @@ reports! {
 
     /// The performance of each credit model.
     "lookup_models" "/v1/models" Model
-    Models(no_parameters: ()) -> ModelReport, MERGE_BY_MODEL, |book| convert_to_results(&book.model_performance());
+    Models(no_parameters: ()) -> ModelReport, MERGE_BY_DECISION_MODEL, |book| convert_to_results(&book.model_performance());
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
@@ -351,7 +351,7 @@ reports! {
 
     /// Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends.
     "get_portfolio_quality" "/v1/portfolio/quality" Portfolio
-    Quality(query: PortfolioQuery) -> PortfolioQuality, SUM_QUALITY, |book| vec![Some(PortfolioQuality::of(book, query))];
+    Quality(query: PortfolioQuery) -> PortfolioQuality, SUM_QUALITY, |book| vec![Some(PortfolioQuality::from_book(book, query))];
 
     /// How loans moved between buckets of days past due within a month.
     "get_roll_rates" "/v1/portfolio/roll-rates" Portfolio
@@ -383,12 +383,12 @@ impl Report {
     /// # Errors
     /// Returns an error if the line does not request a report that this release supports.
     pub fn from_line(line: &str) -> Result<Self, FieldError> {
-        let json = parse(line).map_err(|error| FieldPath::Root.error(error.to_string()))?;
+        let json = parse(line).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
         let fields = expect_object(&json, &FieldPath::Root)?;
         let op = require_field(fields.iter().find(|(name, _)| name == "op"), &FieldPath::Root, "op")?;
         let path = FieldPath::Root.field("op");
         Self::parse_request_fields(parse_string(&op.1, &path)?, fields)
-            .unwrap_or_else(|| Err(path.error("is not a report that this node supports")))
+            .unwrap_or_else(|| Err(path.field_error("is not a report that this node supports")))
     }
 }
 
@@ -430,7 +430,8 @@ const MERGE_BY_CONCATENATION: MergeStrategy =
 const HOME_SHARD_ONLY: MergeStrategy =
     MergeStrategy { merge: concatenate_found_results, is_home_shard_only: true };
 /// Merges by model, because a model's decisions are stored on its customers' shards.
-const MERGE_BY_MODEL: MergeStrategy = MergeStrategy { merge: merge_by_model, is_home_shard_only: false };
+const MERGE_BY_DECISION_MODEL: MergeStrategy =
+    MergeStrategy { merge: merge_by_model, is_home_shard_only: false };
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
 const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy =
@@ -508,7 +509,7 @@ fn keep_newest_versions(parts: ShardDocuments) -> serde_json::Result<Vec<Option<
 impl ReportRequest for () {
     const PARAMETERS: ReportParameters = ReportParameters::Nothing;
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         field_values(fields, []).map(|[]| ())
     }
 
@@ -520,7 +521,7 @@ impl ReportRequest for () {
 impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
     const PARAMETERS: ReportParameters = ReportParameters::Ids;
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         parse_lookup_ids(fields, I::from)
     }
 
@@ -541,7 +542,7 @@ impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
 impl ReportRequest for AccountId {
     const PARAMETERS: ReportParameters = ReportParameters::Account;
 
-    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         id(only_field_value(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
     }
 

@@ -23,7 +23,7 @@ responses! {
 
     /// The posted and reserved totals for one code.
     struct TurnoverRow of |line: &Turnover| {
-        date: Option<Date> = line.date.and_then(Date::of),
+        date: Option<Date> = line.date.and_then(Date::from_business_date),
         ledger: u32,
         code: u16,
         posted_count: u64,

@@ -5,8 +5,8 @@
 //! balance timed at midnight belongs to the day that just ended, unless the bank writes all plain dates as
 //! midnight.
 
-use super::{BankEntry, BankStatement, NotBooked, amount};
-use fen_payments::iso::xml::{Token, XmlReader};
+use super::{BankEntry, BankStatement, NotBooked, parse_amount};
+use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_terms::{Currency, Day};
 
 /// A date, or a date and time in the bank's local time.
@@ -40,7 +40,7 @@ impl CamtDateTime {
     }
 
     /// Returns the date at the given UTC offset.
-    fn day_at(self, offset: Option<i64>) -> Day {
+    fn day_at_utc_offset(self, offset: Option<i64>) -> Day {
         let (Some(seconds), Some(own_offset), Some(target_offset)) = (self.seconds, self.offset, offset)
         else {
             return self.day;
@@ -66,7 +66,7 @@ struct PartialItem {
 }
 
 impl PartialItem {
-    fn signed(&self) -> Option<i128> {
+    fn signed_amount(&self) -> Option<i128> {
         self.amount.map(|amount| if self.is_debit { -amount } else { amount })
     }
 
@@ -96,14 +96,16 @@ impl CamtStatement {
     fn last_day(&self, offset: Option<i64>) -> Option<Day> {
         let closing = self.closing.and_then(|(on, _)| on);
         let Some(closing) = closing else {
-            return self.period_end.or(self.created_at).map(|date_time| date_time.day_at(offset));
+            return self.period_end.or(self.created_at).map(|date_time| date_time.day_at_utc_offset(offset));
         };
         // A bank that writes dates as midnight timestamps does so for all of them.
         let mut times =
             self.entries.iter().filter_map(|(on, ..)| *on).filter(|on| on.seconds.is_some()).peekable();
         let uses_midnight_dates = times.peek().is_some() && times.all(CamtDateTime::is_midnight);
-        let has_entry_on_day =
-            self.entries.iter().any(|(on, ..)| on.is_some_and(|on| on.day_at(offset) >= closing.day));
+        let has_entry_on_day = self
+            .entries
+            .iter()
+            .any(|(on, ..)| on.is_some_and(|on| on.day_at_utc_offset(offset) >= closing.day));
         let opens_on_day = self.opening.and_then(|(on, _)| on).is_some_and(|on| on.day >= closing.day);
         if closing.is_midnight() && !uses_midnight_dates && !has_entry_on_day && !opens_on_day {
             return closing.day.plus_days(-1);
@@ -117,13 +119,15 @@ impl CamtStatement {
             .and_then(|(on, _)| on?.offset)
             .or(self.created_at.and_then(|created_at| created_at.offset));
         let last = self.last_day(utc_offset);
-        let last_entry_day =
-            || self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at(utc_offset)).max();
+        let last_entry_day = || {
+            self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at_utc_offset(utc_offset)).max()
+        };
         let last = last.or_else(last_entry_day);
         let mut statement = self.statement;
         let missing_date = || "neither the entry nor its statement has a date".to_owned();
         for (on, reason, mut entry) in self.entries {
-            entry.booked_on = on.map(|on| on.day_at(utc_offset)).or(last).ok_or_else(missing_date)?;
+            entry.booked_on =
+                on.map(|on| on.day_at_utc_offset(utc_offset)).or(last).ok_or_else(missing_date)?;
             for part in &mut entry.parts {
                 part.booked_on = entry.booked_on;
             }
@@ -142,10 +146,10 @@ impl CamtStatement {
 }
 
 /// Splits a file into its documents, skipping any envelope.
-fn documents(text: &str) -> Vec<&str> {
+fn split_documents(text: &str) -> Vec<&str> {
     let mut documents = Vec::new();
     let mut rest = text;
-    while let Some((begin, end)) = document(rest) {
+    while let Some((begin, end)) = find_document_span(rest) {
         documents.push(&rest[begin..end]);
         rest = &rest[end..];
     }
@@ -153,7 +157,7 @@ fn documents(text: &str) -> Vec<&str> {
 }
 
 /// Returns the start and end offsets of the next `Document` element, with any namespace prefix.
-fn document(text: &str) -> Option<(usize, usize)> {
+fn find_document_span(text: &str) -> Option<(usize, usize)> {
     let tag = |from: usize, is_end: bool| {
         text[from..].match_indices("Document").map(|(index, _)| from + index).find_map(|index| {
             let begin = text[..index].rfind('<')?;
@@ -176,7 +180,7 @@ fn document(text: &str) -> Option<(usize, usize)> {
 }
 
 pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
-    let documents = documents(text);
+    let documents = split_documents(text);
     if documents.is_empty() {
         return Err("this XML is not an account statement: it has no Document element".to_owned());
     }
@@ -197,7 +201,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     let (first, mut page, mut has_next_page) = (statements.len(), None, false);
     loop {
         match xml.next().map_err(|error| error.to_string())? {
-            Token::End => {
+            XmlToken::End => {
                 if let Some(last) = statements[first..].last_mut() {
                     last.has_next_page |= has_next_page;
                 }
@@ -206,7 +210,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 }
                 return Ok(());
             }
-            Token::Open => {
+            XmlToken::Open => {
                 let name = xml.name();
                 let name = name.rsplit_once(':').map_or(name, |(_, name)| name).to_owned();
                 match &name[..] {
@@ -221,11 +225,11 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 }
                 path.push(name);
             }
-            Token::Close => {
+            XmlToken::Close => {
                 let at = path.iter().position(|name| matches!(&name[..], "Stmt" | "Rpt" | "Ntfctn"));
                 let subpath: Vec<&str> =
                     path[at.map_or(path.len(), |index| index + 1)..].iter().map(String::as_str).collect();
-                let error_at_position = |message: &str| format!("byte {}: {message}", xml.position());
+                let error_at_position = |message: &str| format!("byte {}: {message}", xml.byte_offset());
                 let text = xml.text().trim();
                 if let Some(current) = &mut statement {
                     let value = (text, xml.attribute("Ccy"));
@@ -268,7 +272,7 @@ fn handle_payment_element(
         ["Amt"] | ["AmtDtls", "TxAmt", "Amt"] => {
             let currency = currency.and_then(Currency::from_code).or(account_currency);
             if currency == account_currency {
-                part.amount = Some(amount(text, currency)?);
+                part.amount = Some(parse_amount(text, currency)?);
             }
         }
         ["CdtDbtInd"] => part.is_debit = text == "DBIT",
@@ -281,7 +285,7 @@ fn handle_payment_element(
             entry.text.push(text.to_owned());
         }
         [] => {
-            if let Some(amount) = part.signed() {
+            if let Some(amount) = part.signed_amount() {
                 entry.parts.push(BankEntry {
                     booked_on: Day::MIN,
                     amount,
@@ -313,7 +317,7 @@ fn handle_element(
         ["Acct", "Ccy"] => statement.currency = Currency::from_code(text),
         ["Bal" | "Ntry", "Amt"] => {
             let currency = currency.and_then(Currency::from_code).or(statement.currency);
-            item.amount = Some(amount(text, currency)?);
+            item.amount = Some(parse_amount(text, currency)?);
             statement.currency = statement.currency.or(currency);
         }
         ["Bal" | "Ntry", "CdtDbtInd"] => item.is_debit = text == "DBIT",
@@ -328,7 +332,7 @@ fn handle_element(
         }
         ["Ntry", "AddtlNtryInf"] => item.text.push(text.to_owned()),
         ["Bal"] => {
-            let balance = item.signed().ok_or("balance has no amount")?;
+            let balance = item.signed_amount().ok_or("balance has no amount")?;
             match &item.code[..] {
                 "OPBD" | "PRCD" => current.opening = Some((item.on, balance)),
                 "CLBD" => {
@@ -339,7 +343,7 @@ fn handle_element(
             }
         }
         ["Ntry"] => {
-            let amount = item.signed().ok_or("entry has no amount")?;
+            let amount = item.signed_amount().ok_or("entry has no amount")?;
             let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(NotBooked::Expected);
             let (references, text) = (std::mem::take(&mut item.references), item.text.join(" "));
             let parts = item.take_parts(amount);

@@ -5,7 +5,7 @@
 //! starts a field only where that field is allowed. An entry with a missing or invalid booking date is booked
 //! on its value date.
 
-use super::{BankEntry, BankStatement, NotBooked, amount};
+use super::{BankEntry, BankStatement, NotBooked, parse_amount};
 use fen_terms::day::days_in_month;
 use fen_terms::{Currency, Day};
 
@@ -28,33 +28,36 @@ struct SwiftField<'t> {
 pub(super) fn is_message(text: &str) -> bool {
     text.lines()
         .flat_map(|line| line.split('\r'))
-        .any(|line| tag(content(line)).is_some_and(|(tag, _)| tag == "20" || tag == "60F"))
+        .any(|line| split_field_tag(strip_envelope(line)).is_some_and(|(tag, _)| tag == "20" || tag == "60F"))
 }
 
 /// Strips the envelope from a line: control characters and a leading `{1:...}{4:`.
-fn content(line: &str) -> &str {
+fn strip_envelope(line: &str) -> &str {
     let line = line.trim_matches(|ch: char| ch.is_control() || ch == '\u{feff}');
     if line.starts_with('{') { line.rsplit_once("{4:").map_or("", |(_, rest)| rest) } else { line }
 }
 
-fn tag(line: &str) -> Option<(&str, &str)> {
+fn split_field_tag(line: &str) -> Option<(&str, &str)> {
     let (tag, value) = line.strip_prefix(':')?.split_once(':')?;
     (TAGS_AFTER_TEXT.contains(&tag) || HEADER_TAGS.contains(&tag)).then_some((tag, value))
 }
 
 /// Splits the text into the fields of all its messages.
-fn fields(text: &str) -> Vec<SwiftField<'_>> {
-    let lines: Vec<&str> = text.lines().flat_map(|line| line.split('\r')).map(content).collect();
+fn split_fields(text: &str) -> Vec<SwiftField<'_>> {
+    let lines: Vec<&str> = text.lines().flat_map(|line| line.split('\r')).map(strip_envelope).collect();
     let mut fields: Vec<SwiftField<'_>> = Vec::new();
     // The tag of the previous field, while its text may still continue.
     let mut open_tag: Option<&str> = None;
     for (index, line) in lines.iter().enumerate() {
         let is_text = matches!(open_tag, Some("61" | "86" | "NS"));
         let begins_message = || {
-            let next = lines[index + 1..].iter().find(|line| !line.is_empty()).and_then(|line| tag(line));
+            let next = lines[index + 1..]
+                .iter()
+                .find(|line| !line.is_empty())
+                .and_then(|line| split_field_tag(line));
             next.is_some_and(|(tag, _)| HEADER_TAGS.contains(&tag) || tag.starts_with("60"))
         };
-        let found = tag(line)
+        let found = split_field_tag(line)
             .filter(|(tag, _)| !is_text || TAGS_AFTER_TEXT.contains(tag) || *tag == "20" && begins_message());
         if let Some((tag, value)) = found {
             open_tag = Some(tag);
@@ -113,14 +116,14 @@ impl SwiftMessage {
                 value.lines().next().unwrap_or_default().trim().clone_into(&mut statement.account);
             }
             "60F" | "60M" => {
-                let (currency, day, balance) = balance(value)?;
+                let (currency, day, balance) = parse_balance(value)?;
                 statement.currency = currency;
                 // The first opening balance of a new account may have no date.
                 statement.opening = Some((day.unwrap_or(Day::MIN), balance));
             }
-            "61" => self.entries.push(entry(value, statement.currency)?),
+            "61" => self.entries.push(parse_entry(value, statement.currency)?),
             "62F" | "62M" => {
-                let (currency, day, balance) = balance(value)?;
+                let (currency, day, balance) = parse_balance(value)?;
                 statement.currency = statement.currency.or(currency);
                 let last = self.entries.iter().filter_map(|(_, (day, _))| *day).max();
                 let day = day.or(last).or(statement.opening.map(|(day, _)| day));
@@ -131,7 +134,7 @@ impl SwiftMessage {
             "86" => {
                 if let Some((_, (_, entry))) = self.entries.last_mut().filter(|_| statement.closing.is_none())
                 {
-                    let (text, references) = details(&value.replace('\n', ""));
+                    let (text, references) = parse_entry_details(&value.replace('\n', ""));
                     let separator = if entry.text.is_empty() || text.is_empty() { "" } else { " " };
                     entry.text = format!("{}{separator}{text}", entry.text);
                     entry.references.extend(references);
@@ -147,7 +150,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
     let mut statements = Vec::new();
     let mut message: Option<SwiftMessage> = None;
     let finish = |message: Option<SwiftMessage>| message.map_or(Ok(None), SwiftMessage::finish);
-    for field in fields(text) {
+    for field in split_fields(text) {
         match (field.tag, &mut message) {
             ("940" | "942", _) => {}
             ("20", _) => statements.extend(finish(message.replace(SwiftMessage::default()))?),
@@ -163,7 +166,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
 
 /// Parses `YYMMDD`. German banks calculate interest on 30-day months, so 30 February means the last day of
 /// the month.
-fn day(text: &str) -> Option<Day> {
+fn parse_swift_date(text: &str) -> Option<Day> {
     let part = |from: usize| text.get(from..from + 2)?.parse::<u32>().ok();
     let year = i32::try_from(part(0)?).ok()?;
     // SWIFT's rule for two-digit years.
@@ -177,7 +180,7 @@ fn clamped_date(year: i32, month: u32, day: u32) -> Option<Day> {
 }
 
 /// Parses a balance such as `C260302EUR1234,56`.
-fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String> {
+fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String> {
     let value = value.lines().next().unwrap_or_default().trim();
     let parse = || {
         let sign = match value.get(..1)? {
@@ -195,18 +198,18 @@ fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String>
         Some((
             sign,
             currency.flatten(),
-            day(value.get(1..7)?),
+            parse_swift_date(value.get(1..7)?),
             if code.is_some() { &rest[3..] } else { rest },
         ))
     };
     let (sign, currency, day, amount_text) =
         parse().ok_or_else(|| format!("'{value}' is not a valid balance (example: C260302EUR1234,56)"))?;
-    Ok((currency, day, sign * amount(amount_text, currency)?))
+    Ok((currency, day, sign * parse_amount(amount_text, currency)?))
 }
 
 /// Parses `2603020302DR1000,00NTRFREFERENCE//BANK'S REFERENCE` and a line of details. Also returns whether
 /// the entry is booked, and its date.
-fn entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
+fn parse_entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
     let (first, details) = value.split_once('\n').unwrap_or((value, ""));
     let parsed = entry_line(first, currency);
     // Some programs wrap a full line at any position.
@@ -225,7 +228,7 @@ fn entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), 
 
 fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
     let invalid = || format!("'{line}' is not a valid entry (example: 2603020302D1000,00NTRFREFERENCE)");
-    let value_date = line.get(..6).and_then(day);
+    let value_date = line.get(..6).and_then(parse_swift_date);
     let rest = line.get(6..).ok_or_else(invalid)?;
     let booked = rest.get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
     let rest = booked.map_or(rest, |_| &rest[4..]).trim_start();
@@ -255,7 +258,7 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
     let references = rest.get(4..).unwrap_or_default().split("//").filter_map(parse_reference);
     let entry = BankEntry {
         booked_on: Day::MIN,
-        amount: sign * amount(amount_text, currency)?,
+        amount: sign * parse_amount(amount_text, currency)?,
         references: references.collect(),
         text: String::new(),
         parts: Vec::new(),
@@ -265,7 +268,7 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
 
 /// Extracts an entry's narrative and the references in it. German banks use subfields:
 /// `166?00CREDIT?20EREF+4711?21SVWZ+Invoice?32NAME`.
-fn details(text: &str) -> (String, Vec<String>) {
+fn parse_entry_details(text: &str) -> (String, Vec<String>) {
     let has_subfields =
         text.get(3..4) == Some("?") && text.bytes().take(3).all(|digit| digit.is_ascii_digit());
     if !has_subfields {

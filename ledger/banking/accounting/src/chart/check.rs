@@ -32,22 +32,27 @@ impl UnmappedSource {
     }
 
     /// Guesses the account kind.
-    fn kind(&self) -> AccountKind {
+    fn guess_account_kind(&self) -> AccountKind {
         match self.source {
             BalanceSource::Loans { role, .. } => AccountKind::for_role(role),
-            BalanceSource::Code(internal::REVALUATION | internal::MARGIN) => AccountKind::Income,
-            BalanceSource::Code(_) if self.sum.net().0 == PostingSide::Debit => AccountKind::Asset,
+            BalanceSource::Code(internal::REVALUATION_ACCOUNT_CODE | internal::MARGIN_ACCOUNT_CODE) => {
+                AccountKind::Income
+            }
+            BalanceSource::Code(_) if self.sum.net_balance().0 == PostingSide::Debit => AccountKind::Asset,
             BalanceSource::Code(_) => AccountKind::Liability,
         }
     }
 
     /// Returns a TOML snippet that would map the source.
-    pub fn remedy(&self) -> String {
+    pub fn suggested_toml(&self) -> String {
         let key = match self.source {
             BalanceSource::Code(code) => format!("codes = [{code}]"),
             BalanceSource::Loans { role, .. } => format!("roles = [\"{}\"]", role.name()),
         };
-        format!("[[account]]\nnumber = \"...\"\nname = \"...\"\nkind = \"{}\"\n{key}", self.kind().name())
+        format!(
+            "[[account]]\nnumber = \"...\"\nname = \"...\"\nkind = \"{}\"\n{key}",
+            self.guess_account_kind().name()
+        )
     }
 }
 
@@ -60,18 +65,19 @@ impl Chart {
                 UnmappedSource { source: balances.source, accounts: 0, sum: DebitsAndCredits::default() };
             let missing = missing.entry(balances.source).or_insert(empty);
             missing.accounts += balances.accounts;
-            missing.sum.include(&balances.sum);
+            missing.sum.add_totals(&balances.sum);
         }
         missing.into_values().collect()
     }
 
     /// Returns the chart's codes that no ledger account uses, which is either harmless or a typo. Omits the
     /// general ledger's internal codes.
-    pub fn unused(&self, balances: &[SourceBalance]) -> Vec<u16> {
+    pub fn unused_codes(&self, balances: &[SourceBalance]) -> Vec<u16> {
         let is_used =
             |code: &u16| balances.iter().any(|balances| balances.source == BalanceSource::Code(*code));
-        let is_internal =
-            |code: &u16| (CONTROL_CODE..=internal::MARGIN).contains(code) || *code == self.retained_code();
+        let is_internal = |code: &u16| {
+            (CONTROL_CODE..=internal::MARGIN_ACCOUNT_CODE).contains(code) || *code == self.retained_code()
+        };
         self.codes.keys().filter(|code| !is_used(code) && !is_internal(code)).copied().collect()
     }
 
@@ -122,7 +128,7 @@ impl Chart {
 
     /// Validates an account number in the chart's top-level settings.
     fn check_setting(&self, key: &str, number: &str, is_retained_earnings: bool) -> Option<String> {
-        let Some((_, account)) = self.with_number(number).next() else {
+        let Some((_, account)) = self.accounts_with_number(number).next() else {
             return Some(format!(
                 "{key}: account '{number}' does not exist: specify the number of an account in the chart"
             ));
@@ -134,8 +140,8 @@ impl Chart {
                 kind.name()
             ));
         }
-        let has_code =
-            !is_retained_earnings || self.with_number(number).any(|(_, account)| !account.codes.is_empty());
+        let has_code = !is_retained_earnings
+            || self.accounts_with_number(number).any(|(_, account)| !account.codes.is_empty());
         (!has_code).then(|| {
             format!(
                 "{key}: account {number} needs a code that identifies its ledger account: add `codes = [...]`"

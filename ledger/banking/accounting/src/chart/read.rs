@@ -3,7 +3,9 @@
 use super::{AccountKind, Chart, ChartAccount};
 use fen_book::loan::control::Role;
 use fen_payments::values;
-use fen_tabular::{Table, TableConfig, TextEncoding, canonical_name, from_toml, plain_number, same_name};
+use fen_tabular::{
+    TableConfig, TableReader, TextEncoding, canonical_name, from_toml, parse_formatted_integer, same_name,
+};
 use fen_terms::Currency;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -51,13 +53,14 @@ enum Id {
 }
 
 /// The columns of a CSV chart.
-const COLUMNS: [&str; 8] = ["number", "name", "kind", "branch", "codes", "roles", "products", "overdrawn"];
+const CSV_COLUMNS: [&str; 8] =
+    ["number", "name", "kind", "branch", "codes", "roles", "products", "overdrawn"];
 
 /// The `kind` of a CSV row that holds one of the top-level TOML settings.
-const SETTING: &str = "setting";
+const SETTING_ROW_KIND: &str = "setting";
 
 /// The role name shared by the control accounts for amounts payable to each funder.
-const FUNDERS: &str = "funder_payable";
+const FUNDER_PAYABLE_ROLE: &str = "funder_payable";
 
 /// A chart's top-level settings.
 struct ChartHeader {
@@ -120,35 +123,35 @@ impl Chart {
     /// Same as [`Chart::parse`].
     pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<String>> {
         let single_error = |message: String| vec![message];
-        let columns = COLUMNS.map(str::to_owned).to_vec();
+        let columns = CSV_COLUMNS.map(str::to_owned).to_vec();
         let encoding = TextEncoding::of_legacy_file(bytes);
         let form = TableConfig { encoding, columns, allow_short_rows: true, ..TableConfig::default() };
-        let mut table = Table::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
-        let mut positions = [None; COLUMNS.len()];
-        for (position, column) in positions.iter_mut().zip(COLUMNS) {
-            *position = table.column(column).map_err(|error| single_error(error.to_string()))?;
+        let mut table = TableReader::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
+        let mut positions = [None; CSV_COLUMNS.len()];
+        for (position, column) in positions.iter_mut().zip(CSV_COLUMNS) {
+            *position = table.find_column(column).map_err(|error| single_error(error.to_string()))?;
         }
         if let Some((_, column)) =
-            positions.iter().zip(COLUMNS).take(3).find(|(position, _)| position.is_none())
+            positions.iter().zip(CSV_COLUMNS).take(3).find(|(position, _)| position.is_none())
         {
             return Err(single_error(format!(
                 "missing column '{column}': a chart has the columns {}",
-                COLUMNS.join(", ")
+                CSV_COLUMNS.join(", ")
             )));
         }
         let (mut accounts, mut errors, mut settings) = (Vec::new(), Vec::new(), BTreeMap::new());
         while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
             let cells = positions.map(|position| position.map_or("", |position| row.cell(position).trim()));
-            if same_name(cells[2], SETTING) {
+            if same_name(cells[2], SETTING_ROW_KIND) {
                 settings.insert(canonical_name(cells[0]).replace(' ', "_"), cells[1].to_owned());
                 continue;
             }
             let line = usize::try_from(row.line()).unwrap_or(usize::MAX);
-            accounts.extend(account(cells, line, &mut errors));
+            accounts.extend(parse_account_row(cells, line, &mut errors));
         }
         let mut required = |key: &str| {
             settings.remove(key).unwrap_or_else(|| {
-                errors.push(format!("{key} is missing: add the row {key},VALUE,{SETTING}"));
+                errors.push(format!("{key} is missing: add the row {key},VALUE,{SETTING_ROW_KIND}"));
                 String::new()
             })
         };
@@ -191,7 +194,11 @@ impl Chart {
 }
 
 /// Parses an account from the cells of its row.
-fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) -> Option<ChartAccount> {
+fn parse_account_row(
+    cells: [&str; CSV_COLUMNS.len()],
+    line: usize,
+    errors: &mut Vec<String>,
+) -> Option<ChartAccount> {
     let [number, name, kind, branch, codes, roles_cell, products, overdrawn] = cells;
     let Some(kind) = AccountKind::ALL.into_iter().find(|known| same_name(known.name(), kind)) else {
         let kinds = AccountKind::ALL.map(AccountKind::name).join(", ");
@@ -200,8 +207,9 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
     };
     let mut parse_ids = |text: &str, label: &str| {
         // Spreadsheets treat a cell with a single number as numeric and export it as 1001.0 or 1,001.
-        let number =
-            |token: &str| values::parse_id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
+        let number = |token: &str| {
+            values::parse_id(&parse_formatted_integer(token).map_or(token.into(), |(digits, _)| digits))
+        };
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {
             errors.push(format!(
@@ -225,15 +233,20 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
 fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec<String>) -> Vec<Role> {
     let mut roles = Vec::new();
     for name in names {
-        let is_match =
-            |role: &&Role| role.name() == name || (name == FUNDERS && role.name().starts_with(FUNDERS));
+        let is_match = |role: &&Role| {
+            role.name() == name
+                || (name == FUNDER_PAYABLE_ROLE && role.name().starts_with(FUNDER_PAYABLE_ROLE))
+        };
         let before = roles.len();
         roles.extend(Role::ALL.iter().filter(is_match));
         if roles.len() == before {
-            let known = Role::ALL.iter().map(|role| role.name()).filter(|name| !name.starts_with(FUNDERS));
+            let known = Role::ALL
+                .iter()
+                .map(|role| role.name())
+                .filter(|name| !name.starts_with(FUNDER_PAYABLE_ROLE));
             let known = known.collect::<Vec<_>>().join(", ");
             errors.push(format!(
-                "line {line}: '{name}' is not a control role: expected one of {known}, {FUNDERS}"
+                "line {line}: '{name}' is not a control role: expected one of {known}, {FUNDER_PAYABLE_ROLE}"
             ));
         }
     }

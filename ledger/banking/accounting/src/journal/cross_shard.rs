@@ -19,7 +19,7 @@ pub(super) struct UnpairedLegs {
 
 impl UnpairedLegs {
     /// Adds a posting, and returns the posting that is ready for the journal, if any.
-    pub(super) fn pair(&mut self, record: Transfer) -> Option<Transfer> {
+    pub(super) fn pair_posting(&mut self, record: Transfer) -> Option<Transfer> {
         let is_post = record.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
             && !record.flags.intersects(TransferFlags::CROSS_SHARD);
         let key = if is_clearing(record.credit_account_id) {
@@ -77,7 +77,7 @@ mod tests {
             Transfer { debit_account_id: clearing, ..post(step_id(reservation, Step::Leg)) },
         ];
         let mut legs = UnpairedLegs::default();
-        let paired = records.into_iter().filter_map(|record| legs.pair(record));
+        let paired = records.into_iter().filter_map(|record| legs.pair_posting(record));
         let sides: Vec<_> =
             paired.map(|record| (record.debit_account_id, record.credit_account_id)).collect();
         assert_eq!(sides, [(payer, payee); 2]);

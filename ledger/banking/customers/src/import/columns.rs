@@ -14,7 +14,7 @@ pub(super) enum CustomerColumn {
 
 /// The recognised column names, compared by their letters and digits. If several columns could be the customer number,
 /// the first name in this list wins.
-pub(super) const COLUMNS: &[(CustomerColumn, &[&str])] = &[
+pub(super) const KNOWN_COLUMN_NAMES: &[(CustomerColumn, &[&str])] = &[
     (
         CustomerColumn::Number,
         &[

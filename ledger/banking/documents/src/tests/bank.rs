@@ -18,15 +18,15 @@ use fen_terms::{Day, Percent, Rate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) const LOAN: u128 = 5;
-pub(super) const BORROWER: AccountId = AccountId::new(1);
-const CASH: AccountId = AccountId::new(2);
+pub(super) const LOAN_ID: u128 = 5;
+pub(super) const BORROWER_ACCOUNT: AccountId = AccountId::new(1);
+const CASH_ACCOUNT: AccountId = AccountId::new(2);
 
 /// A balance that covers any generated event.
 pub(super) const AMPLE_BALANCE: i128 = 100_000_000_000;
 
 /// A chain of transfers that changed the borrower's balance.
-pub(super) struct Movement {
+pub(super) struct BalanceMovement {
     /// The id of the chain's first transfer.
     pub(super) id: TransferId,
     /// The amount credited, or negative if it was debited.
@@ -53,7 +53,7 @@ pub(super) struct TestBank {
     /// The balance that the borrower keeps between events.
     kept: i128,
     journal_end: Timestamp,
-    pub(super) movements: Vec<Movement>,
+    pub(super) movements: Vec<BalanceMovement>,
     /// The business dates on which the test acted, each with the number of movements booked before it.
     pub(super) days: Vec<(Day, usize)>,
     /// The rates that were not reversed, in the order in which they take effect.
@@ -66,7 +66,7 @@ pub(super) struct TestBank {
 }
 
 impl TestBank {
-    pub(super) fn disburse(setup: &Setup, kept: i128) -> Self {
+    pub(super) fn with_disbursed_loan(setup: &Setup, kept: i128) -> Self {
         let mut bank = Self {
             ledger: Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)),
             scenario: LoanHarness::new(setup, Behaviour::NEWEST),
@@ -87,7 +87,7 @@ impl TestBank {
         bank.connection().execute_loan_command(&product).unwrap();
         let (amount, options) = (Some(setup.amount), setup.terms.clone());
         assert!(bank.submit(&Operation { op: "disburse", amount, on: setup.starts_on, options }, None));
-        bank.record_rate(None, Day::MIN, bank.view().rate.percent);
+        bank.record_rate(None, Day::MIN, bank.loan_view().rate.percent);
         bank.set_balance(kept);
         bank
     }
@@ -96,12 +96,12 @@ impl TestBank {
         &self.ledger
     }
 
-    pub(super) fn view(&self) -> LoanView {
-        self.ledger.lookup_loans(&[LOAN]).unwrap().remove(0).unwrap()
+    pub(super) fn loan_view(&self) -> LoanView {
+        self.ledger.lookup_loans(&[LOAN_ID]).unwrap().remove(0).unwrap()
     }
 
-    pub(super) fn balance(&self) -> i128 {
-        self.credit_balance(BORROWER)
+    pub(super) fn borrower_balance(&self) -> i128 {
+        self.credit_balance(BORROWER_ACCOUNT)
     }
 
     /// Returns the debit balance of one of the product's control accounts.
@@ -149,23 +149,23 @@ impl TestBank {
         }
         (step.kind == Kind::WaitUntilDue).then(|| {
             let days = |row: &Row| self.today().days_until(row.due_on);
-            self.view().rows.iter().map(days).find(|days| *days > 0).unwrap_or(1).min(100).into()
+            self.loan_view().rows.iter().map(days).find(|days| *days > 0).unwrap_or(1).min(100).into()
         })
     }
 
     pub(super) fn charges_fee(&self, step: &Step) -> bool {
-        let operation = step.operation(&self.scenario, &self.view());
+        let operation = step.operation(&self.scenario, &self.loan_view());
         operation.is_some_and(|operation| operation.op == "charge" && operation.option("kind") == Some("fee"))
     }
 
     /// Runs a step. Returns `false` if it does not apply to the loan's state, so that no command was sent.
-    pub(super) fn step(&mut self, step: &Step) -> bool {
+    pub(super) fn run_step(&mut self, step: &Step) -> bool {
         let commands = self.log.len();
         if let Some(days) = self.days_closed_by(step) {
             self.wait(days);
         } else if step.kind == Kind::Reprice {
-            self.reprice(&mut Rng(step.seed));
-        } else if let Some(operation) = step.operation(&self.scenario, &self.view()) {
+            self.announce_random_rate(&mut Rng(step.seed));
+        } else if let Some(operation) = step.operation(&self.scenario, &self.loan_view()) {
             self.set_balance(AMPLE_BALANCE);
             self.submit(&operation, Some(self.scenario.today));
             self.set_balance(self.kept);
@@ -174,11 +174,11 @@ impl TestBank {
     }
 
     /// Announces a rate from one of the next days, unless an earlier one is still to come.
-    fn reprice(&mut self, rng: &mut Rng) {
+    fn announce_random_rate(&mut self, rng: &mut Rng) {
         if self.pending_repricing().is_some() {
             return;
         }
-        let view = self.view();
+        let view = self.loan_view();
         let rate = Rate { percent: Percent::parse(random_rate(rng, &view)).unwrap(), ..view.rate };
         let from = self.today().plus_days(rng.between(0, 20)).unwrap();
         self.scenario.announce(Repricing { rate, from });
@@ -194,7 +194,7 @@ impl TestBank {
     }
 
     /// Pays an amount of a written-off loan today. Returns whether the ledger accepted it.
-    pub(super) fn recover(&mut self, amount: i128) -> bool {
+    pub(super) fn pay_recovery(&mut self, amount: i128) -> bool {
         let on = self.scenario.today;
         self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() }, Some(on))
     }
@@ -211,7 +211,7 @@ impl TestBank {
         self.read_journal(None);
         self.days.push((self.today(), self.movements.len()));
         if let Some(change) = self.scenario.announced.iter().rfind(|change| change.from <= through) {
-            let (from, percent) = (change.from, self.view().rate.percent);
+            let (from, percent) = (change.from, self.loan_view().rate.percent);
             if percent != self.rate_on(through) {
                 self.record_rate(None, from, percent);
             }
@@ -222,7 +222,7 @@ impl TestBank {
     pub(super) fn wait_and_pay(&mut self, days: i64) {
         let end = self.today().plus_days(days).unwrap();
         loop {
-            let (view, on) = (self.view(), self.today());
+            let (view, on) = (self.loan_view(), self.today());
             if let Some(repayment) = Step::of(Kind::RepayDue, 0).operation(&self.scenario, &view) {
                 assert!(self.submit(&repayment, Some(on)), "{:#?}", self.log);
             }
@@ -237,7 +237,7 @@ impl TestBank {
 
     /// Pays cash in or out until the borrower has this balance.
     pub(super) fn set_balance(&mut self, balance: i128) {
-        let change = balance - self.balance();
+        let change = balance - self.borrower_balance();
         if change != 0 {
             let (debit, credit) = if change > 0 { ("2", "1") } else { ("1", "2") };
             let transfer = json!({"id": 1_000 + self.movements.len(), "debit_account_id": debit,
@@ -262,7 +262,7 @@ impl TestBank {
     fn submit(&mut self, operation: &Operation, booked_on: Option<Day>) -> bool {
         self.scenario.events += 1;
         let (id, on) = (u128::from(self.scenario.events), operation.on.to_string());
-        let mut line = json!({"op": operation.op, "id": id.to_string(), "loan_id": LOAN.to_string(), "effective_on": on});
+        let mut line = json!({"op": operation.op, "id": id.to_string(), "loan_id": LOAN_ID.to_string(), "effective_on": on});
         for (key, value) in &operation.options {
             line[*key] = if value == "yes" { json!(true) } else { json!(value) };
         }
@@ -296,18 +296,18 @@ impl TestBank {
         assert!(transfers.len() < 8_000, "the query must return all new transfers");
         self.journal_end = transfers.last().map_or(self.journal_end, |last| last.timestamp);
         let credited = |transfer: &Transfer| {
-            let sign = i128::from(transfer.credit_account_id == BORROWER)
-                - i128::from(transfer.debit_account_id == BORROWER);
+            let sign = i128::from(transfer.credit_account_id == BORROWER_ACCOUNT)
+                - i128::from(transfer.debit_account_id == BORROWER_ACCOUNT);
             sign * transfer.amount.get().cast_signed()
         };
         for chain in transfers.split_inclusive(|transfer| !transfer.flags.contains(TransferFlags::LINKED)) {
             let amounts: Vec<i128> = chain.iter().map(credited).filter(|amount| *amount != 0).collect();
             if !amounts.is_empty() {
-                self.movements.push(Movement {
+                self.movements.push(BalanceMovement {
                     id: chain[0].id,
                     amount: amounts.iter().sum(),
                     postings: amounts.len(),
-                    is_cash: [chain[0].debit_account_id, chain[0].credit_account_id].contains(&CASH),
+                    is_cash: [chain[0].debit_account_id, chain[0].credit_account_id].contains(&CASH_ACCOUNT),
                     on,
                 });
             }

@@ -1,6 +1,6 @@
 //! Compares documents with the ledger: statements and receipts with the journal, and letters with the loan.
 
-use super::bank::{AMPLE_BALANCE, BORROWER, LOAN, Movement, TestBank};
+use super::bank::{AMPLE_BALANCE, BORROWER_ACCOUNT, BalanceMovement, LOAN_ID, TestBank};
 use super::cost::check_annual_cost;
 use super::rates::parse_rate;
 use super::steps::Rng;
@@ -22,7 +22,7 @@ pub(super) struct DocumentChecker {
 }
 
 /// Parses the amount at the start of a text, in minor units. An empty cell is zero.
-pub(super) fn minor(text: &str) -> i128 {
+pub(super) fn parse_minor_units(text: &str) -> i128 {
     let digits = text.split(' ').next().unwrap().replace([',', '.'], "");
     if digits.is_empty() { 0 } else { digits.parse().unwrap() }
 }
@@ -32,15 +32,15 @@ pub(super) fn find_fact<'a>(document: &'a CustomerDocument, label: &str) -> Opti
     document.facts.iter().find(|(name, _)| name.starts_with(label)).map(|(_, value)| value.as_str())
 }
 
-pub(super) fn fact<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
+pub(super) fn expect_fact<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
     find_fact(document, label).unwrap_or_else(|| panic!("no {label} in {document:?}"))
 }
 
 /// Returns the amounts in a column. A column that is left out has only zeros.
-fn column(document: &CustomerDocument, header: &str) -> Vec<i128> {
+fn column_amounts(document: &CustomerDocument, header: &str) -> Vec<i128> {
     let table = document.table.as_ref().unwrap();
     let index = table.columns.iter().position(|column| column.name == header);
-    table.rows.iter().map(|row| index.map_or(0, |index| minor(&row[index]))).collect()
+    table.rows.iter().map(|row| index.map_or(0, |index| parse_minor_units(&row[index]))).collect()
 }
 
 /// Checks that a document's table has exactly these instalments, and their totals.
@@ -62,7 +62,7 @@ pub(super) fn check_instalments(document: &CustomerDocument, rows: &[&Row], log:
     for (index, header) in headers.into_iter().enumerate() {
         let mut expected: Vec<i128> = rows.iter().map(|row| amounts(row)[index].get()).collect();
         expected.push(expected.iter().sum());
-        assert_eq!(column(document, header), expected, "{header} in {}: {log:#?}", document.title);
+        assert_eq!(column_amounts(document, header), expected, "{header} in {}: {log:#?}", document.title);
     }
     for (cells, row) in document.table.as_ref().unwrap().rows.iter().zip(rows) {
         assert_eq!(cells[1], row.due_on.to_string(), "{log:#?}");
@@ -72,7 +72,7 @@ pub(super) fn check_instalments(document: &CustomerDocument, rows: &[&Row], log:
 /// Checks the schedule's principal and penalties, less the parts that are settled, against the control accounts.
 fn check_control_accounts(schedule: &CustomerDocument, bank: &TestBank, view: &LoanView) {
     let settled: Parts = view.rows.iter().map(|row| row.paid + row.waived + row.written_off).sum();
-    let open = |header, settled: Money| column(schedule, header).pop().unwrap() - settled.get();
+    let open = |header, settled: Money| column_amounts(schedule, header).pop().unwrap() - settled.get();
     let (principal, penalties) = (open("Principal", settled.principal), open("Penalties", settled.penalties));
     let funded =
         |share: Percent| principal * i128::from(share.numerator()) / (i128::from(share.denominator()) * 100);
@@ -87,12 +87,12 @@ fn check_control_accounts(schedule: &CustomerDocument, bank: &TestBank, view: &L
 type DayStart = (Day, usize);
 
 impl DocumentChecker {
-    pub(super) fn source<'a>(&'a self, bank: &'a TestBank) -> DocumentSource<'a> {
+    pub(super) fn document_source<'a>(&'a self, bank: &'a TestBank) -> DocumentSource<'a> {
         let (connection, settings) = (bank.connection(), &self.settings);
         DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
     }
 
-    pub(super) fn count(&mut self, kind: &'static str) {
+    pub(super) fn count_checked(&mut self, kind: &'static str) {
         *self.checked.entry(kind).or_default() += 1;
     }
 
@@ -110,8 +110,8 @@ impl DocumentChecker {
                 self.check_receipt(bank, movement);
             }
         }
-        let (view, source) = (bank.view(), self.source(bank));
-        let letters = [source.schedule(LOAN), source.reminder(LOAN)];
+        let (view, source) = (bank.loan_view(), self.document_source(bank));
+        let letters = [source.build_schedule(LOAN_ID), source.build_reminder(LOAN_ID)];
         let is_open = view.state != LoanState::WrittenOff;
         let expected = [true, is_open && view.overdue.total().is_positive()];
         for (letter, is_expected) in letters.iter().zip(expected) {
@@ -130,12 +130,14 @@ impl DocumentChecker {
     /// Checks the statement from the start of one day to the start of another. A missing bound is open.
     fn check_statement(&mut self, bank: &TestBank, (first, end): (Option<DayStart>, Option<DayStart>)) {
         let days = (first.map(|(day, _)| day), end.and_then(|(day, _)| day.plus_days(-1)));
-        let (statement, log) = (self.source(bank).statement(BORROWER, days).unwrap(), &bank.log);
+        let (statement, log) =
+            (self.document_source(bank).build_statement(BORROWER_ACCOUNT, days).unwrap(), &bank.log);
         let until_end = &bank.movements[..end.map_or(bank.movements.len(), |(_, count)| count)];
         let (earlier, movements) = until_end.split_at(first.map_or(0, |(_, count)| count));
-        let total = |movements: &[Movement]| movements.iter().map(|movement| movement.amount).sum::<i128>();
+        let total =
+            |movements: &[BalanceMovement]| movements.iter().map(|movement| movement.amount).sum::<i128>();
         let (opening, closing) =
-            (total(earlier), if end.is_some() { total(until_end) } else { bank.balance() });
+            (total(earlier), if end.is_some() { total(until_end) } else { bank.borrower_balance() });
         let (mut paid_in, mut paid_out, mut balances) = (vec![0], vec![0], vec![opening]);
         for movement in movements {
             paid_in.push(movement.amount.max(0));
@@ -145,8 +147,8 @@ impl DocumentChecker {
         paid_in.push(0);
         paid_out.push(0);
         balances.push(closing);
-        let summary =
-            ["Opening", "Paid in", "Paid out", "Closing"].map(|label| minor(fact(&statement, label)));
+        let summary = ["Opening", "Paid in", "Paid out", "Closing"]
+            .map(|label| parse_minor_units(expect_fact(&statement, label)));
         assert_eq!(
             summary,
             [opening, paid_in.iter().sum(), paid_out.iter().sum(), closing],
@@ -155,39 +157,49 @@ impl DocumentChecker {
         assert_eq!(statement.table.is_none(), movements.is_empty(), "{days:?}: {log:#?}");
         if !movements.is_empty() {
             for (header, amounts) in [("Paid in", paid_in), ("Paid out", paid_out), ("Balance", balances)] {
-                assert_eq!(column(&statement, header), amounts, "{header}, {days:?}: {log:#?}");
+                assert_eq!(column_amounts(&statement, header), amounts, "{header}, {days:?}: {log:#?}");
             }
         }
-        self.count(if opening == 0 { "statement" } else { "statement with an opening balance" });
+        self.count_checked(if opening == 0 { "statement" } else { "statement with an opening balance" });
     }
 
-    fn check_receipt(&mut self, bank: &TestBank, movement: &Movement) {
+    fn check_receipt(&mut self, bank: &TestBank, movement: &BalanceMovement) {
         let (id, log) = (movement.id.get(), &bank.log);
-        let receipt =
-            self.source(bank).receipt(movement.id).unwrap_or_else(|error| panic!("{error}: {log:#?}"));
-        assert_eq!(minor(fact(&receipt, "Amount")), movement.amount.abs(), "receipt {id}: {log:#?}");
-        assert_eq!(parse_english(fact(&receipt, "In words")), movement.amount.abs(), "{receipt:?}");
+        let receipt = self
+            .document_source(bank)
+            .build_receipt(movement.id)
+            .unwrap_or_else(|error| panic!("{error}: {log:#?}"));
+        assert_eq!(
+            parse_minor_units(expect_fact(&receipt, "Amount")),
+            movement.amount.abs(),
+            "receipt {id}: {log:#?}"
+        );
+        assert_eq!(parse_english(expect_fact(&receipt, "In words")), movement.amount.abs(), "{receipt:?}");
         let is_reversed = bank.reversed.contains(&id);
         assert_eq!(receipt.title.contains("reversed"), is_reversed, "receipt {id}: {log:#?}");
         if let Some(on) = movement.on {
-            assert_eq!(fact(&receipt, "Date"), format_day(Language::English, on), "receipt {id}: {log:#?}");
+            assert_eq!(
+                expect_fact(&receipt, "Date"),
+                format_day(Language::English, on),
+                "receipt {id}: {log:#?}"
+            );
         }
-        self.count(if movement.postings > 1 { "receipt of several postings" } else { "receipt" });
+        self.count_checked(if movement.postings > 1 { "receipt of several postings" } else { "receipt" });
         if is_reversed {
-            self.count("reversed receipt");
+            self.count_checked("reversed receipt");
         }
     }
 
     fn check_schedule(&mut self, bank: &TestBank, view: &LoanView, schedule: &CustomerDocument) {
         let (log, lent) = (&bank.log, bank.draws.values().sum::<i128>());
-        assert_eq!(minor(fact(schedule, "Amount lent")), lent, "{log:#?}");
-        assert_eq!(minor(fact(schedule, "To settle")), view.payoff.get(), "{log:#?}");
-        assert_eq!(parse_rate(fact(schedule, "Interest rate")), view.rate, "{log:#?}");
+        assert_eq!(parse_minor_units(expect_fact(schedule, "Amount lent")), lent, "{log:#?}");
+        assert_eq!(parse_minor_units(expect_fact(schedule, "To settle")), view.payoff.get(), "{log:#?}");
+        assert_eq!(parse_rate(expect_fact(schedule, "Interest rate")), view.rate, "{log:#?}");
         check_instalments(schedule, &view.rows.iter().collect::<Vec<_>>(), log);
         check_control_accounts(schedule, bank, view);
         let flows: Vec<_> = view.payments_agreed.iter().map(|(on, amount)| (*on, amount.get())).collect();
         check_annual_cost(schedule, &flows, log);
-        self.count("schedule");
+        self.count_checked("schedule");
     }
 
     fn check_reminder(&mut self, bank: &TestBank, view: &LoanView, reminder: &CustomerDocument) {
@@ -198,52 +210,70 @@ impl DocumentChecker {
             .filter(|row| row.due_on < view.as_of && row.outstanding().total().is_positive())
             .collect();
         check_instalments(reminder, &overdue, log);
-        assert_eq!(minor(text), view.overdue.total().get(), "{log:#?}");
-        assert_eq!(column(reminder, "Still to pay").last(), Some(&minor(text)), "{log:#?}");
+        assert_eq!(parse_minor_units(text), view.overdue.total().get(), "{log:#?}");
+        assert_eq!(
+            column_amounts(reminder, "Still to pay").last(),
+            Some(&parse_minor_units(text)),
+            "{log:#?}"
+        );
         assert!(text.contains(&format!(" {} days", view.standing.days_past_due)), "{text}: {log:#?}");
-        self.count("reminder");
+        self.count_checked("reminder");
     }
 
     /// Acts on the documents: day-end must collect exactly if the reminder says so, and the schedule's settlement
     /// amount must settle the loan. Then checks all receipts.
     pub(super) fn check_promises(&mut self, bank: &mut TestBank, rng: &mut Rng) {
-        let reminder = self.source(bank).reminder(LOAN);
+        let reminder = self.document_source(bank).build_reminder(LOAN_ID);
         bank.set_balance(AMPLE_BALANCE);
         if let Ok(reminder) = reminder {
             bank.wait(1);
-            let (collected, text) = (AMPLE_BALANCE - bank.balance(), &reminder.text[1]);
+            let (collected, text) = (AMPLE_BALANCE - bank.borrower_balance(), &reminder.text[1]);
             let is_promised = text.contains("we collect");
             assert!(
-                if is_promised { collected >= minor(text) } else { collected == 0 },
+                if is_promised { collected >= parse_minor_units(text) } else { collected == 0 },
                 "{collected}, {text}: {:#?}",
                 bank.log
             );
-            self.count(if is_promised { "collection" } else { "no collection" });
+            self.count_checked(if is_promised { "collection" } else { "no collection" });
         }
-        let before = bank.view();
+        let before = bank.loan_view();
         if before.state == LoanState::Active && before.payoff.is_positive() {
-            let payoff = minor(fact(&self.source(bank).schedule(LOAN).unwrap(), "To settle"));
+            let payoff = parse_minor_units(expect_fact(
+                &self.document_source(bank).build_schedule(LOAN_ID).unwrap(),
+                "To settle",
+            ));
             assert!(bank.prepay(payoff), "{:#?}", bank.log);
-            assert_eq!(bank.view().state, LoanState::Closed, "{:#?}", bank.log);
-            self.count("payoff");
+            assert_eq!(bank.loan_view().state, LoanState::Closed, "{:#?}", bank.log);
+            self.count_checked("payoff");
         }
         if before.state == LoanState::WrittenOff {
-            let schedule = self.source(bank).schedule(LOAN).unwrap();
-            let owed = fact(&schedule, "To settle");
+            let schedule = self.document_source(bank).build_schedule(LOAN_ID).unwrap();
+            let owed = expect_fact(&schedule, "To settle");
             assert!(schedule.table.is_none() && schedule.text[0].contains(owed), "{schedule:?}");
-            let accepted = [minor(owed) + 1, minor(owed)].map(|amount| bank.recover(amount));
-            assert_eq!(accepted, [false, minor(owed) > 0], "{owed}: {:#?}", bank.log);
-            assert_eq!(minor(fact(&self.source(bank).schedule(LOAN).unwrap(), "To settle")), 0);
-            self.count("written-off schedule");
+            let accepted = [parse_minor_units(owed) + 1, parse_minor_units(owed)]
+                .map(|amount| bank.pay_recovery(amount));
+            assert_eq!(accepted, [false, parse_minor_units(owed) > 0], "{owed}: {:#?}", bank.log);
+            assert_eq!(
+                parse_minor_units(expect_fact(
+                    &self.document_source(bank).build_schedule(LOAN_ID).unwrap(),
+                    "To settle"
+                )),
+                0
+            );
+            self.count_checked("written-off schedule");
         }
         self.check_amounts(bank, rng);
         let bank = &*bank;
         for movement in &bank.movements {
             self.check_receipt(bank, movement);
             if !movement.is_cash {
-                let source = DocumentSource { language: Language::Chinese, ..self.source(bank) };
-                let receipt = source.receipt(movement.id).unwrap();
-                assert_eq!(parse_chinese(fact(&receipt, "金额大写")), movement.amount.abs(), "{receipt:?}");
+                let source = DocumentSource { language: Language::Chinese, ..self.document_source(bank) };
+                let receipt = source.build_receipt(movement.id).unwrap();
+                assert_eq!(
+                    parse_chinese(expect_fact(&receipt, "金额大写")),
+                    movement.amount.abs(),
+                    "{receipt:?}"
+                );
             }
         }
     }

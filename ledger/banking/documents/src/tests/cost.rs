@@ -1,6 +1,6 @@
 //! Checks the schedule's annual cost by discounting cash flows in floating point.
 
-use super::bank::{AMPLE_BALANCE, LOAN, TestBank};
+use super::bank::{AMPLE_BALANCE, LOAN_ID, TestBank};
 use super::checks::{DocumentChecker, find_fact};
 use super::scenario::Setup;
 use super::steps::{Kind, Step};
@@ -34,7 +34,7 @@ impl DocumentChecker {
     /// Runs the steps that change the contract for a borrower who pays everything on its due date, and checks the
     /// annual cost against the money that moves in the journal until the loan is repaid.
     pub(super) fn check_cost_of_punctual_loan(&mut self, setup: &Setup, steps: &[Step]) {
-        let mut bank = TestBank::disburse(setup, AMPLE_BALANCE);
+        let mut bank = TestBank::with_disbursed_loan(setup, AMPLE_BALANCE);
         bank.wait_and_pay(0);
         for step in steps {
             use Kind::{ChangePeriods, ChangeRate, DeferFar, Draw, MoveDueDate, Reprice, Restructure};
@@ -43,21 +43,21 @@ impl DocumentChecker {
             if let Kind::Wait(days) = step.kind {
                 bank.wait_and_pay(days);
             } else if changes_terms.contains(&step.kind) || bank.charges_fee(step) {
-                bank.step(&Step::of(step.kind, step.seed));
+                bank.run_step(&Step::of(step.kind, step.seed));
                 bank.wait_and_pay(0);
             }
         }
         if let Some(from) = bank.pending_repricing() {
             bank.wait_and_pay(i64::from(bank.today().days_until(from)) + 1);
         }
-        let schedule = self.source(&bank).schedule(LOAN).unwrap();
-        let last = bank.view().rows.iter().map(|row| row.due_on).max().unwrap();
+        let schedule = self.document_source(&bank).build_schedule(LOAN_ID).unwrap();
+        let last = bank.loan_view().rows.iter().map(|row| row.due_on).max().unwrap();
         bank.wait_and_pay(bank.today().days_until(last).max(0).into());
-        assert_eq!(bank.view().outstanding.total().get(), 0, "{:#?}", bank.log);
+        assert_eq!(bank.loan_view().outstanding.total().get(), 0, "{:#?}", bank.log);
         let of_loan = bank.movements.iter().filter(|movement| !movement.is_cash);
         let flows: Vec<(Day, i128)> =
             of_loan.map(|movement| (movement.on.unwrap_or(setup.starts_on), -movement.amount)).collect();
         check_annual_cost(&schedule, &flows, &bank.log);
-        self.count("annual cost of a punctual loan");
+        self.count_checked("annual cost of a punctual loan");
     }
 }

@@ -1,7 +1,7 @@
 //! Checks deposit rate letters against the ledger: the interest that a customer calculates from the letter alone
 //! must be the interest that day-end pays.
 
-use super::checks::{find_fact, minor};
+use super::checks::{find_fact, parse_minor_units};
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentSettings, DocumentSource, Language};
 use fen_book::{AccountId, Timestamp};
@@ -11,8 +11,8 @@ use fen_terms::Day;
 use fen_workflows::language::format_day;
 use serde_json::{Value, json};
 
-const SAVER: AccountId = AccountId::new(1);
-const DAYS: i64 = 100;
+const SAVER_ACCOUNT: AccountId = AccountId::new(1);
+const ACCRUAL_DAYS: i64 = 100;
 
 pub(super) fn execute(ledger: &dyn Connection, line: &Value) {
     let reply = ledger.execute_line(&line.to_string()).unwrap();
@@ -27,7 +27,7 @@ fn random_tiers(rng: &mut Rng) -> Value {
 }
 
 /// Parses a number with up to two decimals, in hundredths.
-fn hundredths(text: &str) -> i128 {
+fn parse_hundredths(text: &str) -> i128 {
     let text = text.replace(',', "");
     let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
     format!("{whole}{fraction:0<2}").parse().unwrap()
@@ -36,9 +36,10 @@ fn hundredths(text: &str) -> i128 {
 /// Returns a year's interest on a balance, in ten-thousandths of a minor unit, at the rates that a text states.
 fn yearly_interest(rates: &str, balance: i128) -> i128 {
     let tier = |text: &str| {
-        let above =
-            text.split_once(" above ").map_or(0, |(_, rest)| hundredths(rest.split(' ').next().unwrap()));
-        (above, hundredths(text.split(' ').next().unwrap()))
+        let above = text
+            .split_once(" above ")
+            .map_or(0, |(_, rest)| parse_hundredths(rest.split(' ').next().unwrap()));
+        (above, parse_hundredths(text.split(' ').next().unwrap()))
     };
     let (mut interest, mut rest) = (0, balance);
     for (above, rate) in rates.rsplit("; ").map(tier).filter(|(above, _)| balance > *above) {
@@ -51,13 +52,13 @@ fn yearly_interest(rates: &str, balance: i128) -> i128 {
     interest
 }
 
-/// Returns the interest that a letter promises on a balance for [`DAYS`] days, in minor units.
+/// Returns the interest that a letter promises on a balance for [`ACCRUAL_DAYS`] days, in minor units.
 fn promised_interest(letter: &CustomerDocument, from: Day, balance: i128) -> i128 {
-    if find_fact(letter, "Minimum balance").is_some_and(|minimum| balance < minor(minimum)) {
+    if find_fact(letter, "Minimum balance").is_some_and(|minimum| balance < parse_minor_units(minimum)) {
         return 0;
     }
     let (mut rates, mut total) = ("", 0);
-    for day in (0..DAYS).map(|offset| from.plus_days(offset).unwrap()) {
+    for day in (0..ACCRUAL_DAYS).map(|offset| from.plus_days(offset).unwrap()) {
         let start = format!("From {} on", format_day(Language::English, day));
         if let Some(sentence) =
             letter.text.iter().chain(&letter.closing).find(|text| text.starts_with(&start))
@@ -72,7 +73,7 @@ fn promised_interest(letter: &CustomerDocument, from: Day, balance: i128) -> i12
 fn check_letter(seed: u64) {
     let rng = &mut Rng(seed);
     let opened_on = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 200)).unwrap();
-    let changed_on = opened_on.plus_days(rng.between(1, DAYS)).unwrap().to_string();
+    let changed_on = opened_on.plus_days(rng.between(1, ACCRUAL_DAYS)).unwrap().to_string();
     let mut product = json!({"op": "put_deposit_product", "id": "301", "ledger": 156, "day_count": "act/365",
         "posting": {"every": "year"}, "tiers": random_tiers(rng), "tier_rule": rng.choose(&["by_parts", "whole_balance"])});
     if rng.one_in(2) {
@@ -108,9 +109,9 @@ fn check_letter(seed: u64) {
         settings,
         language: Language::English,
     };
-    let letter = source.deposit_rate(SAVER, None).unwrap();
-    ledger.close_day(opened_on.plus_days(DAYS - 1).unwrap()).unwrap();
-    let deposit = fen_workflows::agreement::deposit(&ledger, SAVER).unwrap().unwrap();
+    let letter = source.deposit_rate(SAVER_ACCOUNT, None).unwrap();
+    ledger.close_day(opened_on.plus_days(ACCRUAL_DAYS - 1).unwrap()).unwrap();
+    let deposit = fen_workflows::agreement::latest_deposit(&ledger, SAVER_ACCOUNT).unwrap().unwrap();
     let (earned, promised) =
         (deposit.interest.0 + deposit.accrued.0, promised_interest(&letter, opened_on, balance));
     assert!((earned - promised).abs() <= 1, "seed {seed}: earned {earned}, promised {promised}: {letter:?}");

@@ -32,13 +32,13 @@ fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
     steps.extend(ending.iter().map(|kind| Step::of(*kind, seed)));
     // Half of the borrowers keep some money in their account, from which day-end can collect.
     let kept = if seed.is_multiple_of(2) { 0 } else { setup.amount / 5 };
-    let mut bank = TestBank::disburse(&setup, kept);
+    let mut bank = TestBank::with_disbursed_loan(&setup, kept);
     let rng = &mut Rng(!seed);
     checker.check_amounts(&bank, rng);
     for step in &steps {
         if let Some(days) = bank.days_closed_by(step) {
             checker.wait_and_check_rate(&mut bank, days);
-        } else if !bank.step(step) {
+        } else if !bank.run_step(step) {
             continue;
         }
         checker.check_amounts(&bank, rng);

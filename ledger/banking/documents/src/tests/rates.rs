@@ -1,7 +1,7 @@
 //! Checks loan rate letters against the rates that were agreed, and against the rate that day-end later applies.
 
-use super::bank::{LOAN, TestBank};
-use super::checks::{DocumentChecker, check_instalments, fact};
+use super::bank::{LOAN_ID, TestBank};
+use super::checks::{DocumentChecker, check_instalments, expect_fact};
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentError, Language};
 use fen_book::loan::view::{LoanState, LoanView};
@@ -22,9 +22,9 @@ pub(super) fn parse_rate(text: &str) -> Rate {
 /// Returns the rate that a letter states from a day, after checking that its heading and its body agree.
 fn stated_rate(letter: &CustomerDocument, from: Day) -> Rate {
     let start =
-        format!("From {}, the interest rate of your loan {LOAN} is ", format_day(Language::English, from));
+        format!("From {}, the interest rate of your loan {LOAN_ID} is ", format_day(Language::English, from));
     let rate = parse_rate(letter.text[1].strip_prefix(&start).expect(&letter.text[1]));
-    assert_eq!(parse_rate(fact(letter, "Interest rate")), rate, "{letter:?}");
+    assert_eq!(parse_rate(expect_fact(letter, "Interest rate")), rate, "{letter:?}");
     rate
 }
 
@@ -43,7 +43,7 @@ impl DocumentChecker {
         let (from, log) = (date.unwrap_or(view.as_of), &bank.log);
         let is_superseded = bank.rate_changed_on().is_some_and(|on| from < on);
         let is_written_off = view.state == LoanState::WrittenOff;
-        match self.source(bank).loan_rate(LOAN, date) {
+        match self.document_source(bank).loan_rate(LOAN_ID, date) {
             Ok(letter) => {
                 assert!(!is_written_off, "a rate letter for a written-off loan: {log:#?}");
                 let rate = stated_rate(&letter, from);
@@ -51,13 +51,13 @@ impl DocumentChecker {
                 assert_eq!(rate.percent, bank.rate_on(from), "from {from}: {log:#?}");
                 let rows: Vec<_> = view.rows.iter().filter(|row| row.due_on >= from).collect();
                 check_instalments(&letter, &rows, log);
-                self.count(if date.is_some() { "rate from a date" } else { "rate" });
+                self.count_checked(if date.is_some() { "rate from a date" } else { "rate" });
             }
             Err(DocumentError::NothingToReport(reason)) => {
                 let is_pending =
                     view.state == LoanState::Active && bank.pending_repricing().is_some_and(|on| on <= from);
                 assert!(is_written_off || is_superseded || is_pending, "from {from}: {reason:?}: {log:#?}");
-                self.count("rate letter withheld");
+                self.count_checked("rate letter withheld");
             }
             Err(error) => panic!("{error}: {log:#?}"),
         }
@@ -66,7 +66,7 @@ impl DocumentChecker {
     /// Closes a number of days, and checks that the last one bore the rate that a letter had stated in advance.
     pub(super) fn wait_and_check_rate(&mut self, bank: &mut TestBank, days: i64) {
         let last = bank.today().plus_days(days - 1).unwrap();
-        let letter = self.source(bank).loan_rate(LOAN, Some(last));
+        let letter = self.document_source(bank).loan_rate(LOAN_ID, Some(last));
         bank.wait(days);
         if let Ok(letter) = letter {
             assert_eq!(
@@ -75,7 +75,7 @@ impl DocumentChecker {
                 "from {last}: {:#?}",
                 bank.log
             );
-            self.count("rate in advance");
+            self.count_checked("rate in advance");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Checks the reminders of takings loans. The expected amounts come from the terms and from the money that leaves
 //! the borrower's account, by the rules of `docs/takings-loans.md`.
 
-use super::checks::{fact, minor};
+use super::checks::{expect_fact, parse_minor_units};
 use super::deposits::execute;
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentError, DocumentSettings, DocumentSource, Language};
@@ -11,10 +11,10 @@ use fen_ledger::Ledger;
 use fen_terms::Day;
 use serde_json::json;
 
-const LOAN: u128 = 5;
+const LOAN_ID: u128 = 5;
 const SALE_CODE: u16 = 7;
 
-struct Vendor {
+struct TestVendor {
     ledger: Ledger,
     today: Day,
     disbursed_on: Day,
@@ -31,9 +31,9 @@ struct Vendor {
     paid_in_period: i128,
 }
 
-impl Vendor {
+impl TestVendor {
     /// Disburses a loan with random terms, which the borrower spends at once.
-    fn disburse(rng: &mut Rng) -> Self {
+    fn with_random_loan(rng: &mut Rng) -> Self {
         let ledger = Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000));
         let today = Day::parse("2026-03-02").unwrap();
         let [amount, fee, minimum] = [(500_000, 900_000), (1, 90_000), (20_000, 200_000)]
@@ -43,7 +43,7 @@ impl Vendor {
         execute(&ledger, &json!({"op": "create_accounts", "events": accounts}));
         execute(&ledger, &json!({"op": "put_product", "id": "120", "ledger": 156}));
         ledger.close_day(today.plus_days(-1).unwrap()).unwrap();
-        let line = json!({"op": "disburse_takings_loan", "account_id": 1, "loan_id": LOAN.to_string(),
+        let line = json!({"op": "disburse_takings_loan", "account_id": 1, "loan_id": LOAN_ID.to_string(),
             "product_id": 120, "amount": amount.to_string(), "fee": fee.to_string(), "share": "13",
             "final_on": final_on.to_string(), "minimum": minimum.to_string(), "period_days": period_days,
             "sale_code": SALE_CODE});
@@ -61,12 +61,12 @@ impl Vendor {
             arrears: Vec::new(),
             paid_in_period: 0,
         };
-        vendor.credit(-amount, 1);
+        vendor.adjust_balance(-amount, 1);
         vendor
     }
 
     /// Credits the account, or debits it if the amount is negative.
-    fn credit(&mut self, amount: i128, code: u16) {
+    fn adjust_balance(&mut self, amount: i128, code: u16) {
         self.transfers += 1;
         let (debit, credit) = if amount < 0 { (1, 2) } else { (2, 1) };
         let transfer = json!({"id": 100 + self.transfers, "debit_account_id": debit, "credit_account_id": credit,
@@ -103,27 +103,31 @@ impl Vendor {
         self.today = self.today.plus_days(1).unwrap();
     }
 
-    fn overdue(&self) -> i128 {
+    fn overdue_amount(&self) -> i128 {
         let minimums: i128 = self.arrears.iter().map(|(_, unpaid)| unpaid).sum();
         if self.today > self.final_on { self.owed } else { minimums.min(self.owed) }
     }
 
-    fn reminder(&self) -> Result<CustomerDocument, DocumentError> {
+    fn build_reminder(&self) -> Result<CustomerDocument, DocumentError> {
         let (connection, settings) = (&self.ledger, &DocumentSettings::default());
         DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
-            .reminder(LOAN)
+            .build_reminder(LOAN_ID)
     }
 
     fn check_amounts(&self, seed: u64) {
-        let reminder = self.reminder();
-        if self.overdue() == 0 {
+        let reminder = self.build_reminder();
+        if self.overdue_amount() == 0 {
             assert!(matches!(reminder, Err(DocumentError::NothingToReport(_))), "seed {seed}: {reminder:?}");
             return;
         }
         let reminder = reminder.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         let (text, since) = (&reminder.text[1], self.arrears.first().map_or(self.final_on, |(on, _)| *on));
-        assert_eq!(minor(text), self.overdue(), "seed {seed}: {reminder:?}");
-        assert_eq!(minor(fact(&reminder, "Still to pay")), self.owed, "seed {seed}: {reminder:?}");
+        assert_eq!(parse_minor_units(text), self.overdue_amount(), "seed {seed}: {reminder:?}");
+        assert_eq!(
+            parse_minor_units(expect_fact(&reminder, "Still to pay")),
+            self.owed,
+            "seed {seed}: {reminder:?}"
+        );
         assert!(
             text.contains(&format!(" {} days", since.days_until(self.today))),
             "seed {seed}: {reminder:?}"
@@ -142,51 +146,51 @@ impl Vendor {
             1 => execute(&self.ledger, &reserve("0", &["pending", "closing_debit"])),
             2 => execute(&self.ledger, &json!({"op": "hold", "account_id": 1, "reference": 1})),
             3 => execute(&self.ledger, &hold("1")),
-            4 => self.credit(-1, 1),
+            4 => self.adjust_balance(-1, 1),
             5 => execute(&self.ledger, &reserve("1", &["pending"])),
             6 => {
-                self.credit(500, 1);
+                self.adjust_balance(500, 1);
                 execute(&self.ledger, &hold("500"));
             }
             _ => {}
         }
-        let (text, owed) = (self.reminder().unwrap().text.remove(1), self.owed);
+        let (text, owed) = (self.build_reminder().unwrap().text.remove(1), self.owed);
         if !is_closed {
-            self.credit(minor(&text), 1);
+            self.adjust_balance(parse_minor_units(&text), 1);
         }
         self.close_day();
         let collected = owed - self.owed;
         assert_eq!(
             text.contains("we collect"),
-            collected >= minor(&text),
+            collected >= parse_minor_units(&text),
             "seed {seed}: {collected}, {text}"
         );
     }
 }
 
-/// The number of states of the account in which [`Vendor::check_collection`] tests the promise.
+/// The number of states of the account in which [`TestVendor::check_collection`] tests the promise.
 const ACCOUNT_STATES: u64 = 7;
 
 fn check_reminders(seed: u64) {
     let rng = &mut Rng(seed);
-    let mut vendor = Vendor::disburse(rng);
+    let mut vendor = TestVendor::with_random_loan(rng);
     let days = rng.between(10, 32);
     for _ in 0..days {
         if rng.one_in(4) {
             let sale = i128::from(rng.between(1, 120_000));
-            vendor.credit(sale, SALE_CODE);
+            vendor.adjust_balance(sale, SALE_CODE);
             // The rest of the sale is either spent or left for day-end to collect.
             if rng.one_in(2) {
-                vendor.credit(-vendor.balance, 1);
+                vendor.adjust_balance(-vendor.balance, 1);
             }
         }
         vendor.close_day();
         vendor.check_amounts(seed);
     }
     if vendor.balance > 0 {
-        vendor.credit(-vendor.balance, 1);
+        vendor.adjust_balance(-vendor.balance, 1);
     }
-    while vendor.overdue() == 0 && vendor.owed > 0 {
+    while vendor.overdue_amount() == 0 && vendor.owed > 0 {
         vendor.close_day();
     }
     if vendor.owed > 0 {
@@ -195,9 +199,9 @@ fn check_reminders(seed: u64) {
         vendor.check_amounts(seed);
     }
     if vendor.owed > 0 {
-        let line = json!({"op": "write_off_takings_loan", "account_id": 1, "loan_id": LOAN.to_string()});
+        let line = json!({"op": "write_off_takings_loan", "account_id": 1, "loan_id": LOAN_ID.to_string()});
         execute(&vendor.ledger, &line);
-        assert!(matches!(vendor.reminder(), Err(DocumentError::NothingToReport(_))), "seed {seed}");
+        assert!(matches!(vendor.build_reminder(), Err(DocumentError::NothingToReport(_))), "seed {seed}");
     }
 }
 

@@ -1,14 +1,14 @@
 //! Parses spelled-out amounts of CNY into minor units. Panics on any word that is not part of an amount.
 
-fn position(names: &str, word: &str) -> Option<i128> {
+fn word_index(names: &str, word: &str) -> Option<i128> {
     names.split(' ').zip(0..).find_map(|(name, index)| (name == word).then_some(index))
 }
 
 /// Parses an amount such as `one thousand twenty-one and 50/100 CNY`.
 pub(super) fn parse_english(text: &str) -> i128 {
-    const SMALL: &str = "zero one two three four five six seven eight nine ten eleven twelve thirteen fourteen \
+    const SMALL_NUMBER_WORDS: &str = "zero one two three four five six seven eight nine ten eleven twelve thirteen fourteen \
         fifteen sixteen seventeen eighteen nineteen";
-    const TENS: &str = "twenty thirty forty fifty sixty seventy eighty ninety";
+    const TENS_WORDS: &str = "twenty thirty forty fifty sixty seventy eighty ninety";
     let (words, fraction) =
         text.strip_suffix("/100 CNY").and_then(|rest| rest.rsplit_once(" and ")).expect(text);
     let (mut total, mut group) = (0, 0);
@@ -19,8 +19,8 @@ pub(super) fn parse_english(text: &str) -> i128 {
             "million" => total += std::mem::take(&mut group) * 1_000_000,
             "billion" => total += std::mem::take(&mut group) * 1_000_000_000,
             _ => {
-                let tens = || position(TENS, word).map(|index| (index + 2) * 10);
-                group += position(SMALL, word).or_else(tens).expect(text);
+                let tens = || word_index(TENS_WORDS, word).map(|index| (index + 2) * 10);
+                group += word_index(SMALL_NUMBER_WORDS, word).or_else(tens).expect(text);
             }
         }
     }
@@ -31,7 +31,7 @@ pub(super) fn parse_english(text: &str) -> i128 {
 pub(super) fn parse_chinese(text: &str) -> i128 {
     let (mut total, mut group, mut digit) = (0, 0, 0);
     for character in text.strip_prefix("人民币").expect(text).trim_end_matches('整').chars() {
-        if let Some(value) = position("零 壹 贰 叁 肆 伍 陆 柒 捌 玖", &character.to_string()) {
+        if let Some(value) = word_index("零 壹 贰 叁 肆 伍 陆 柒 捌 玖", &character.to_string()) {
             digit = value;
             continue;
         }

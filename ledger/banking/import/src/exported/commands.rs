@@ -69,7 +69,7 @@ impl LoanFileReader {
         if header["version"] != 1 {
             return Err(lines
                 .error_at_line("the file is from a newer release")
-                .help("import it with that release"));
+                .with_help("import it with that release"));
         }
         Ok(lines)
     }
@@ -94,7 +94,7 @@ impl LoanFileReader {
         let value = serde_json::from_str(&text);
         value
             .map(Some)
-            .map_err(|error| self.error_at_line(&format!("{error}")).help("import the file unmodified"))
+            .map_err(|error| self.error_at_line(&format!("{error}")).with_help("import the file unmodified"))
     }
 
     pub(super) fn next(&mut self) -> Result<Option<LoanFileLine>, ImportError> {

@@ -10,7 +10,7 @@
 use super::commands::{
     ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanFileLine, LoanFileReader,
 };
-use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, with_timeout};
+use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, reservation_with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::ImportError;
 use crate::posting::exists_in_same_ledger;
@@ -52,12 +52,12 @@ pub(super) struct Replay<'a> {
 }
 
 /// A row reader with one row of lookahead, so that reading can stop at a timestamp.
-struct Lookahead<T> {
+struct LookaheadReader<T> {
     rows: Option<ExportedRows>,
     next: Option<T>,
 }
 
-impl<T> Lookahead<T> {
+impl<T> LookaheadReader<T> {
     fn advance(
         &mut self,
         read: impl Fn(&ExportedRows, &super::rows::ExportedRow) -> Result<T, ImportError>,
@@ -87,7 +87,7 @@ impl<'a> Replay<'a> {
                     "{}: only one file of each kind can be imported at a time",
                     second.display()
                 ))
-                .help(
+                .with_help(
                     "export the entire ledger as one accounts file, one transfers file and one loans file",
                 )),
             }
@@ -99,7 +99,7 @@ impl<'a> Replay<'a> {
                 return Err(ImportError::usage(
                     "loans must be imported together with their accounts and transfers",
                 )
-                .help(
+                .with_help(
                     "fen export --what accounts; fen export; fen import accounts.csv all.csv loans.ndjson",
                 ));
             }
@@ -131,12 +131,13 @@ impl<'a> Replay<'a> {
         transfers: Option<&Path>,
         loans: Option<&Path>,
     ) -> Result<(), ImportError> {
-        let mut account_rows = Lookahead { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
+        let mut account_rows =
+            LookaheadReader { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
         let mut transfer_rows =
-            Lookahead { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
+            LookaheadReader { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
         let mut lines = loans.map(LoanFileReader::open).transpose()?;
-        account_rows.advance(ExportedRows::account)?;
-        transfer_rows.advance(ExportedRows::transfer)?;
+        account_rows.advance(ExportedRows::parse_account)?;
+        transfer_rows.advance(ExportedRows::parse_transfer)?;
         let has_loans = loans.is_some();
         let mut command = next_command(&mut lines)?;
         loop {
@@ -162,7 +163,7 @@ impl<'a> Replay<'a> {
     fn open_accounts_until(
         &mut self,
         until: u64,
-        account_rows: &mut Lookahead<ExportedAccount>,
+        account_rows: &mut LookaheadReader<ExportedAccount>,
         has_loans: bool,
     ) -> Result<(), ImportError> {
         let mut batch: Vec<ExportedAccount> = Vec::new();
@@ -175,7 +176,7 @@ impl<'a> Replay<'a> {
             if !is_next {
                 return Ok(());
             }
-            let next = account_rows.advance(ExportedRows::account)?;
+            let next = account_rows.advance(ExportedRows::parse_account)?;
             batch.extend(next.filter(|next| !self.controls.contains(next.account.id)));
         }
     }
@@ -195,7 +196,7 @@ impl<'a> Replay<'a> {
             match status == CreateAccountStatus::Created {
                 true => self.summary.accounts += 1,
                 false if exists_in_same_ledger(status) => self.summary.present += 1,
-                false => self.summary.reject(opened.line, status.name()),
+                false => self.summary.record_rejection(opened.line, status.name()),
             }
         }
         let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
@@ -212,7 +213,7 @@ impl<'a> Replay<'a> {
             let events: Vec<LimitChange> = limits.iter().map(|(_, change)| *change).collect();
             for ((line, _), status) in limits.iter().zip(self.books.set_limits(&events)?) {
                 if status != SetLimitStatus::Set.name() {
-                    self.summary.reject(*line, &format!("cannot set the limit: {status}"));
+                    self.summary.record_rejection(*line, &format!("cannot set the limit: {status}"));
                 }
             }
         }
@@ -223,7 +224,7 @@ impl<'a> Replay<'a> {
     fn book_transfers_until(
         &mut self,
         until: u64,
-        transfer_rows: &mut Lookahead<ExportedTransfer>,
+        transfer_rows: &mut LookaheadReader<ExportedTransfer>,
     ) -> Result<(), ImportError> {
         let mut batch: Vec<ExportedTransfer> = Vec::new();
         loop {
@@ -236,7 +237,7 @@ impl<'a> Replay<'a> {
             if !is_next {
                 return Ok(());
             }
-            let next = transfer_rows.advance(ExportedRows::transfer)?;
+            let next = transfer_rows.advance(ExportedRows::parse_transfer)?;
             let is_recreated = |ExportedTransfer { transfer, is_automatic, .. }: &ExportedTransfer| {
                 let sides = [transfer.debit_account_id, transfer.credit_account_id];
                 // The ledger recreates its automatic postings: interest, sweeps and others that follow from a
@@ -304,18 +305,18 @@ impl<'a> Replay<'a> {
             false if booked.is_expiry && status == CreateTransferStatus::PendingTransferExpired => {
                 self.summary.present += 1;
             }
-            false => self.summary.reject(booked.line, status.name()),
+            false => self.summary.record_rejection(booked.line, status.name()),
         }
     }
 
     /// Creates a reservation that expires at its original time.
     fn replay_reservation(
         &mut self,
-        transfer_rows: &mut Lookahead<ExportedTransfer>,
+        transfer_rows: &mut LookaheadReader<ExportedTransfer>,
     ) -> Result<(), ImportError> {
-        let Some(next) = transfer_rows.advance(ExportedRows::transfer)? else { return Ok(()) };
+        let Some(next) = transfer_rows.advance(ExportedRows::parse_transfer)? else { return Ok(()) };
         self.set_clock(next.transfer.timestamp.get());
-        for outcome in self.books.create_transfers(&[with_timeout(&next)])? {
+        for outcome in self.books.create_transfers(&[reservation_with_timeout(&next)])? {
             self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
             self.count_transfer_status(&next, outcome.status);
         }
@@ -346,7 +347,7 @@ impl<'a> Replay<'a> {
             }
             // Imported sales have no spare timestamps for repayments, so the result would differ silently.
             Applied::Agreements(command) if AgreementCommand::has_microfinance(&command.encode()) => {
-                self.summary.reject(line, "takings_loans_and_security_are_not_imported");
+                self.summary.record_rejection(line, "takings_loans_and_security_are_not_imported");
                 Ok(())
             }
             Applied::Agreements(command) => {
@@ -364,7 +365,7 @@ impl<'a> Replay<'a> {
             match *status {
                 "created" => self.summary.loans += 1,
                 "exists" => self.summary.present += 1,
-                other => self.summary.reject(line, other),
+                other => self.summary.record_rejection(line, other),
             }
         }
     }
@@ -383,7 +384,7 @@ impl<'a> Replay<'a> {
                     self.last_timestamp = self.last_timestamp.max(step.outcome.timestamp.get());
                 }
                 if !matches!(status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
-                    self.summary.reject(line, status.name());
+                    self.summary.record_rejection(line, status.name());
                 }
                 return Ok(());
             }
@@ -403,7 +404,7 @@ impl<'a> Replay<'a> {
             while batch.len() < EVENTS_MAX
                 && let Some(record) = rows.next()?
             {
-                batch.push(rows.account(&record)?);
+                batch.push(rows.parse_account(&record)?);
             }
             if batch.is_empty() {
                 return Ok(());
@@ -436,7 +437,7 @@ impl<'a> Replay<'a> {
                 if actual.get() != exported {
                     let message =
                         format!("{name} of account {} is {actual}, but {exported} in the export", account.id);
-                    self.summary.reject(opened.line, &message);
+                    self.summary.record_rejection(opened.line, &message);
                 }
             }
         }
@@ -460,7 +461,7 @@ impl<'a> Replay<'a> {
                 let mut found = self.books.run_report(report_query::Loans(ids))?.into_iter();
                 for (line, loan) in batch.drain(..) {
                     if let Some(mismatch) = first_field_difference(&loan, &json!(found.next().flatten())) {
-                        self.summary.reject(line, &format!("loan {}: {mismatch}", loan["id"]));
+                        self.summary.record_rejection(line, &format!("loan {}: {mismatch}", loan["id"]));
                     }
                 }
             }
@@ -500,7 +501,7 @@ fn unresolved_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, Import
     let mut rows = ExportedRows::open(path)?;
     let mut open: HashMap<TransferId, u64> = HashMap::new();
     while let Some(record) = rows.next()? {
-        let ExportedTransfer { transfer, timeout, .. } = rows.transfer(&record)?;
+        let ExportedTransfer { transfer, timeout, .. } = rows.parse_transfer(&record)?;
         if timeout > 0 {
             open.insert(transfer.id, transfer.timestamp.get());
         }

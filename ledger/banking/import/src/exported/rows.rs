@@ -6,7 +6,7 @@ use fen_book::{
     TransferFlags, TransferId,
 };
 use fen_json::report::export::LIMIT_COLUMN;
-use fen_tabular::{Table, TableConfig};
+use fen_tabular::{TableConfig, TableReader};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use uuid::Uuid;
@@ -18,7 +18,7 @@ const REPLACEMENT_ID_NAMESPACE: Uuid = Uuid::from_u128(0x9b1c_41a7_3a52_5d0e_8f6
 /// A row reader for an exported file.
 pub(super) struct ExportedRows {
     path: PathBuf,
-    table: Table<File>,
+    table: TableReader<File>,
     header: Vec<String>,
 }
 
@@ -55,13 +55,13 @@ impl ExportedRows {
         let name = path.display();
         let file = File::open(path)
             .map_err(|error| ImportError::unreachable(format!("{name}: cannot open: {error}")))?;
-        let table = Table::open(file, &TableConfig::default())
+        let table = TableReader::open(file, &TableConfig::default())
             .map_err(|error| ImportError::rejected(format!("{name}: {error}")))?;
         let header = table.header().to_vec();
         Ok(Self { path: path.to_owned(), table, header })
     }
 
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(super) fn has_column(&self, name: &str) -> bool {
         self.header.iter().any(|column_name| column_name == name)
     }
 
@@ -71,82 +71,84 @@ impl ExportedRows {
         Ok(row.map(|row| ExportedRow { line: row.line(), cells: row.cells().map(str::to_owned).collect() }))
     }
 
-    fn text<'r>(&self, record: &'r ExportedRow, name: &str) -> &'r str {
+    fn cell_text<'r>(&self, record: &'r ExportedRow, name: &str) -> &'r str {
         let column = self.header.iter().position(|column_name| column_name == name);
         column.and_then(|column| record.cells.get(column)).map_or("", String::as_str)
     }
 
-    fn number<T: std::str::FromStr>(&self, record: &ExportedRow, name: &str) -> Result<T, ImportError> {
-        let cell = self.text(record, name);
+    fn parse_number<T: std::str::FromStr>(&self, record: &ExportedRow, name: &str) -> Result<T, ImportError> {
+        let cell = self.cell_text(record, name);
         cell.parse().map_err(|_| {
             let (path, line) = (self.path.display(), record.line);
             ImportError::rejected(format!(
                 "{path}: line {line}: {name}: '{cell}' is not a valid `fen export` value"
             ))
-            .help("import the file unmodified; spreadsheets truncate long numbers")
+            .with_help("import the file unmodified; spreadsheets truncate long numbers")
         })
     }
 
-    pub(super) fn account(&self, record: &ExportedRow) -> Result<ExportedAccount, ImportError> {
+    pub(super) fn parse_account(&self, record: &ExportedRow) -> Result<ExportedAccount, ImportError> {
         // Drop the closed flag: replaying the closing transfer sets it again.
-        let flags = AccountFlags::from_bits(self.number(record, "flags")?)
+        let flags = AccountFlags::from_bits(self.parse_number(record, "flags")?)
             .without(AccountFlags::CLOSED.with(AccountFlags::HAS_LIMIT).with(AccountFlags::LINKED))
             .with(AccountFlags::IMPORTED);
         let balances = ["debits_posted", "credits_posted", "debits_pending", "credits_pending"];
-        let [first, second, third, fourth] = balances.map(|name| self.number(record, name));
+        let [first, second, third, fourth] = balances.map(|name| self.parse_number(record, name));
         Ok(ExportedAccount {
             line: record.line,
             balances: [first?, second?, third?, fourth?],
-            limit: if self.has(LIMIT_COLUMN) { self.number(record, LIMIT_COLUMN)? } else { 0 },
+            limit: if self.has_column(LIMIT_COLUMN) { self.parse_number(record, LIMIT_COLUMN)? } else { 0 },
             account: Account {
-                id: AccountId::new(self.number(record, "id")?),
-                ledger: LedgerCode::new(self.number(record, "ledger")?),
-                code: Code::new(self.number(record, "code")?),
-                user_data_128: self.number(record, "user_data_128")?,
-                user_data_64: self.number(record, "user_data_64")?,
-                user_data_32: self.number(record, "user_data_32")?,
+                id: AccountId::new(self.parse_number(record, "id")?),
+                ledger: LedgerCode::new(self.parse_number(record, "ledger")?),
+                code: Code::new(self.parse_number(record, "code")?),
+                user_data_128: self.parse_number(record, "user_data_128")?,
+                user_data_64: self.parse_number(record, "user_data_64")?,
+                user_data_32: self.parse_number(record, "user_data_32")?,
                 flags,
-                timestamp: Timestamp::new(self.number(record, "timestamp")?),
+                timestamp: Timestamp::new(self.parse_number(record, "timestamp")?),
                 ..Account::default()
             },
         })
     }
 
-    pub(super) fn transfer(&self, record: &ExportedRow) -> Result<ExportedTransfer, ImportError> {
-        if self.number::<u32>(record, "shard")? != 0 {
+    pub(super) fn parse_transfer(&self, record: &ExportedRow) -> Result<ExportedTransfer, ImportError> {
+        if self.parse_number::<u32>(record, "shard")? != 0 {
             let (path, line) = (self.path.display(), record.line);
             return Err(ImportError::rejected(format!(
                 "{path}: line {line}: this is an export of a cluster"
             ))
-            .help("restore the cluster from its backup; only exports of single ledgers can be imported"));
+            .with_help(
+                "restore the cluster from its backup; only exports of single ledgers can be imported",
+            ));
         }
-        let pending_id: u128 = self.number(record, "pending_id")?;
-        let is_expiry = self.text(record, "kind") == "expired";
-        let exported_flags = TransferFlags::from_bits(self.number(record, "flags")?);
+        let pending_id: u128 = self.parse_number(record, "pending_id")?;
+        let is_expiry = self.cell_text(record, "kind") == "expired";
+        let exported_flags = TransferFlags::from_bits(self.parse_number(record, "flags")?);
         let (id, flags) = if is_expiry {
             let id = Uuid::new_v5(&REPLACEMENT_ID_NAMESPACE, &pending_id.to_le_bytes()).as_u128();
             (id, TransferFlags::IMPORTED.with(TransferFlags::VOID_PENDING_TRANSFER))
         } else {
-            (self.number(record, "id")?, replay_flags(exported_flags))
+            (self.parse_number(record, "id")?, replay_flags(exported_flags))
         };
         let is_automatic = is_reserved_id(id);
         let transfer = Transfer {
             id: TransferId::new(replace_reserved_id(id)),
-            debit_account_id: AccountId::new(self.number(record, "debit_account_id")?),
-            credit_account_id: AccountId::new(self.number(record, "credit_account_id")?),
-            amount: Amount::new(self.number(record, "amount")?),
+            debit_account_id: AccountId::new(self.parse_number(record, "debit_account_id")?),
+            credit_account_id: AccountId::new(self.parse_number(record, "credit_account_id")?),
+            amount: Amount::new(self.parse_number(record, "amount")?),
             pending_id: TransferId::new(if pending_id == 0 { 0 } else { replace_reserved_id(pending_id) }),
-            user_data_128: self.number(record, "user_data_128")?,
-            user_data_64: self.number(record, "user_data_64")?,
-            user_data_32: self.number(record, "user_data_32")?,
-            ledger: LedgerCode::new(self.number(record, "ledger")?),
-            code: Code::new(self.number(record, "code")?),
+            user_data_128: self.parse_number(record, "user_data_128")?,
+            user_data_64: self.parse_number(record, "user_data_64")?,
+            user_data_32: self.parse_number(record, "user_data_32")?,
+            ledger: LedgerCode::new(self.parse_number(record, "ledger")?),
+            code: Code::new(self.parse_number(record, "code")?),
             flags,
-            timestamp: Timestamp::new(self.number(record, "timestamp")?),
+            timestamp: Timestamp::new(self.parse_number(record, "timestamp")?),
             ..Transfer::default()
         };
         let is_pending = flags.contains(TransferFlags::PENDING);
-        let timeout = if is_pending { self.number(record, "timeout")? } else { 0 };
+        let timeout = if is_pending { self.parse_number(record, "timeout")? } else { 0 };
         Ok(ExportedTransfer { line: record.line, transfer, timeout, is_expiry, is_automatic })
     }
 }
@@ -176,7 +178,7 @@ fn replace_reserved_id(id: u128) -> u128 {
 
 /// Returns an expiring reservation in its original form, with its timeout. It must be submitted with the
 /// ledger's clock at its timestamp.
-pub(super) fn with_timeout(booked: &ExportedTransfer) -> Transfer {
+pub(super) fn reservation_with_timeout(booked: &ExportedTransfer) -> Transfer {
     Transfer {
         flags: booked.transfer.flags.without(TransferFlags::IMPORTED),
         timeout: TimeoutSeconds::new(booked.timeout),

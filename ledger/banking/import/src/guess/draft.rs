@@ -5,7 +5,8 @@ use crate::date::read_date;
 use crate::error::ImportError;
 use crate::summary_rows::{SummaryKind, summary_kind};
 use fen_tabular::{
-    AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableError, TextEncoding, same_name,
+    AmountFormat, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TextEncoding,
+    same_name,
 };
 use fen_terms::Currency;
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,14 +91,14 @@ impl MappingDraft {
             return Err(rejection("the file is empty".to_owned()));
         }
         let missing = |detail: &str| {
-            rejection(format!("no column was recognised as {detail}")).help(format!(
+            rejection(format!("no column was recognised as {detail}")).with_help(format!(
                 "write the mapping by hand, following ops/examples/berka.toml; the columns are {}",
                 header.join(", ")
             ))
         };
         let mut warnings = Vec::new();
         let date = detect_date(&header, &rows, &mut warnings).ok_or_else(|| missing("the date"))?;
-        let amount = AmountColumns::find(&header, &rows).ok_or_else(|| missing("the amount"))?;
+        let amount = AmountColumns::infer_from_rows(&header, &rows).ok_or_else(|| missing("the amount"))?;
         let mut seen = SeparatorDetector::default();
         let amount_columns = amount.columns();
         for cell in rows.iter().flat_map(|row| amount_columns.iter().map(|column| &row[*column])) {
@@ -110,7 +111,7 @@ impl MappingDraft {
             warnings
                 .push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
         }
-        warnings.extend(amount.warnings(&header, &rows));
+        warnings.extend(amount.direction_warning(&header, &rows));
         warnings.extend(amount.duplicate_name_warning(&header));
         let mut draft = Self {
             delimiter: char::from(table.delimiter()),
@@ -194,7 +195,7 @@ impl MappingDraft {
                 names.flat_map(|name| name.split(|character: char| !character.is_ascii_alphabetic()));
             tokens.find_map(Currency::from_code)
         };
-        let column = column_names::columns(ColumnRole::Currency, &self.header).into_iter().next();
+        let column = column_names::candidate_columns(ColumnRole::Currency, &self.header).into_iter().next();
         let Some(column) = column else { return in_heading() };
         let codes: BTreeSet<&str> =
             self.rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
@@ -214,7 +215,7 @@ impl MappingDraft {
     /// Returns the first column with this role that has a value in every row.
     fn filled_column(&self, role: ColumnRole) -> Option<usize> {
         let is_filled = |column: &usize| self.rows.iter().all(|row| !row[*column].is_empty());
-        column_names::columns(role, &self.header).into_iter().find(is_filled)
+        column_names::candidate_columns(role, &self.header).into_iter().find(is_filled)
     }
 
     /// Returns the column with the customer's own account. If the file names payers and payees, accounts that
@@ -239,17 +240,17 @@ impl MappingDraft {
             values.len() == self.rows.len() && !values.contains("")
         };
         if let Some(reference) =
-            column_names::columns(ColumnRole::Key, &self.header).into_iter().find(is_unique)
+            column_names::candidate_columns(ColumnRole::Key, &self.header).into_iter().find(is_unique)
         {
             return vec![reference];
         }
         let account = self.own_account_column();
-        let text = column_names::columns(ColumnRole::Text, &self.header).into_iter();
+        let text = column_names::candidate_columns(ColumnRole::Text, &self.header).into_iter();
         [self.date.0].into_iter().chain(account).chain(self.amount.columns()).chain(text).collect()
     }
 
     /// Renders the mapping, with a comment on each part that may need changing.
-    pub fn mapping(&self) -> String {
+    pub fn render_mapping(&self) -> String {
         let mut out = String::new();
         self.write(&mut out).expect("writing to a string cannot fail");
         out
@@ -266,7 +267,7 @@ impl MappingDraft {
              columns."
         )?;
         writeln!(out, "namespace = {}\nkey = [{}]", quoted(&self.namespace), key.join(", "))?;
-        let balance = column_names::columns(ColumnRole::Balance, &self.header).into_iter().next();
+        let balance = column_names::candidate_columns(ColumnRole::Balance, &self.header).into_iter().next();
         if balance.is_some() {
             writeln!(out, "order = \"by running balance\"")?;
         }
@@ -319,7 +320,9 @@ impl MappingDraft {
                 self.column_reference(column)
             )?;
         }
-        if let Some(column) = column_names::columns(ColumnRole::Fee, &self.header).into_iter().next() {
+        if let Some(column) =
+            column_names::candidate_columns(ColumnRole::Fee, &self.header).into_iter().next()
+        {
             writeln!(out, "\n[fee]\ncolumn = {}", self.column_reference(column))?;
         }
         self.write_skip(out)
@@ -384,7 +387,7 @@ impl MappingDraft {
                 writeln!(out, "when = {{ {key} = [{}] }}", neutral.join(", "))?;
             }
         }
-        let states = column_names::columns(ColumnRole::State, &self.header);
+        let states = column_names::candidate_columns(ColumnRole::State, &self.header);
         for column in 0..self.header.len() {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
             let is_skipped = |value: &&str| {
@@ -414,8 +417,8 @@ impl MappingDraft {
 }
 
 impl AmountColumns {
-    fn find(header: &[String], rows: &[Vec<String>]) -> Option<Self> {
-        let first = |role| column_names::columns(role, header).into_iter().next();
+    fn infer_from_rows(header: &[String], rows: &[Vec<String>]) -> Option<Self> {
+        let first = |role| column_names::candidate_columns(role, header).into_iter().next();
         if let (Some(credit), Some(debit)) = (first(ColumnRole::Credit), first(ColumnRole::Debit)) {
             return Some(Self::TwoColumns { credit, debit });
         }
@@ -432,11 +435,12 @@ impl AmountColumns {
                 direction_count.into_iter().partition(|value| column_names::is_credit(value) == Some(true));
             Self::BySign { amount, sign, credit, debit, other }
         };
-        let candidates = column_names::columns(ColumnRole::Sign, header).into_iter().chain(0..header.len());
+        let candidates =
+            column_names::candidate_columns(ColumnRole::Sign, header).into_iter().chain(0..header.len());
         // Choose the column with the most direction values, even if it has no header.
         let direction_count =
             |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
-        let sign_columns = column_names::columns(ColumnRole::Sign, header);
+        let sign_columns = column_names::candidate_columns(ColumnRole::Sign, header);
         let is_confident = |sign: &usize| {
             let direction_count = direction_count(sign);
             direction_count > 0 && (direction_count == rows.len() || sign_columns.contains(sign))
@@ -461,7 +465,7 @@ impl AmountColumns {
     }
 
     /// Returns a warning if the direction of the amounts is ambiguous.
-    fn warnings(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
+    fn direction_warning(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
         match self {
             Self::Signed(amount) if rows.len() > 1 && !rows.iter().any(|row| is_negative(&row[*amount])) => {
                 Some(format!(
@@ -493,7 +497,7 @@ impl AmountColumns {
 
 /// Returns whether an amount is itself marked as a debit.
 fn is_negative(amount: &str) -> bool {
-    let marks = AmountFormat { marks: true, ..AmountFormat::of(2) };
+    let marks = AmountFormat { marks: true, ..AmountFormat::with_decimals(2) };
     let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..marks };
     marks.read(amount).or_else(|_| comma.read(amount)).is_ok_and(|minor| minor < 0)
 }
@@ -504,7 +508,7 @@ fn detect_date(
     rows: &[Vec<String>],
     warnings: &mut Vec<String>,
 ) -> Option<(usize, &'static str)> {
-    for column in column_names::columns(ColumnRole::Date, header) {
+    for column in column_names::candidate_columns(ColumnRole::Date, header) {
         let dates: BTreeSet<&str> = rows.iter().map(|row| row[column].as_str()).collect();
         let fits = |format: &&&str| {
             !dates.is_empty() && dates.iter().all(|detect_date| read_date(detect_date, format).is_ok())
@@ -522,7 +526,7 @@ fn detect_date(
     None
 }
 
-type ColumnSample = (Table<File>, Vec<Vec<String>>);
+type ColumnSample = (TableReader<File>, Vec<Vec<String>>);
 
 /// Returns the table and its first rows, omitting leading and trailing lines without a date.
 fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSample, TableError> {
@@ -535,8 +539,8 @@ fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSamp
         allow_short_rows: true,
         ..TableConfig::default()
     };
-    let mut table = Table::open(file, &form)?;
-    let dates = column_names::columns(ColumnRole::Date, table.header());
+    let mut table = TableReader::open(file, &form)?;
+    let dates = column_names::candidate_columns(ColumnRole::Date, table.header());
     let width = table.header().len();
     let mut rows = Vec::new();
     while rows.len() < SAMPLE_ROWS_MAX {

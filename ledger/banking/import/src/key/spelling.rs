@@ -1,7 +1,7 @@
 //! Normalises the values that a spreadsheet reformats when it saves a file: dates, times, months, numbers and
 //! line breaks.
 
-use fen_tabular::{IntegerFormat, canonical_name, plain_number, tidy};
+use fen_tabular::{IntegerFormat, canonical_name, normalize_preserving_case, parse_formatted_integer};
 use jiff::civil::Date;
 use std::borrow::Cow;
 
@@ -12,7 +12,7 @@ const DAYS_APART_MAX: i32 = 366;
 const NORMALIZED_CELL_LENGTH_MAX: usize = 40;
 
 /// Month names that spreadsheets write in English and German: three-letter abbreviations and other forms.
-const MONTHS: [&[&str]; 12] = [
+const MONTH_NAMES: [&[&str]; 12] = [
     &["jan", "january", "januar"],
     &["feb", "february", "februar"],
     &["mar", "march", "mrz", "mär", "märz"],
@@ -35,27 +35,27 @@ const SHORT_MONTHS: [&str; 12] =
 pub(super) fn normalize_cell<'r>(cell: &'r str, format: &str, row_date: Date) -> Cow<'r, str> {
     if cell.contains('\r') {
         let lines = cell.replace("\r\n", "\n").replace('\r', "\n");
-        return Cow::Owned(tidy(&lines).into_owned());
+        return Cow::Owned(normalize_preserving_case(&lines).into_owned());
     }
     // Strip the formula wrapper that makes a spreadsheet treat a number as text.
     let cell = cell.strip_prefix("=\"").and_then(|text| text.strip_suffix('"')).unwrap_or(cell);
     if cell.len() > NORMALIZED_CELL_LENGTH_MAX || !cell.bytes().any(|byte| byte.is_ascii_digit()) {
-        return tidy(cell);
+        return normalize_preserving_case(cell);
     }
     let number = normalize_integer(cell).or_else(|| normalize_time(cell).map(Cow::Owned));
     let day = || normalize_datetime(cell, format, row_date).or_else(|| day_of_month(cell)).map(Cow::Owned);
-    number.or_else(day).unwrap_or_else(|| tidy(cell))
+    number.or_else(day).unwrap_or_else(|| normalize_preserving_case(cell))
 }
 
 /// Normalises `4711.0`, `4,711` and `4,711.00` to `4711`.
 fn normalize_integer(cell: &str) -> Option<Cow<'_, str>> {
-    if let Some((digits, _)) = plain_number(cell) {
+    if let Some((digits, _)) = parse_formatted_integer(cell) {
         return Some(digits);
     }
     let (integer, separator) = [".00", ".0", ",00", ",0"]
         .into_iter()
         .find_map(|end| cell.strip_suffix(end).map(|integer| (integer, end.chars().next())))?;
-    match plain_number(integer)? {
+    match parse_formatted_integer(integer)? {
         (digits, IntegerFormat::Grouped(group)) if Some(group) != separator => Some(digits),
         _ => None,
     }
@@ -135,7 +135,7 @@ fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
             .filter_map(|century| with_year(century + year_value))
             .min_by_key(|date| days_between(*date, row_date))
     };
-    if let Some(month) = month(two) {
+    if let Some(month) = parse_month_name(two) {
         return date(three, month, one)
             .filter(|date| three.len() == 4 || days_between(*date, row_date) <= DAYS_APART_MAX);
     }
@@ -169,12 +169,12 @@ fn days_between(one: Date, other: Date) -> i32 {
     one.since(other).map_or(i32::MAX, |span| span.get_days().abs())
 }
 
-fn month(text: &str) -> Option<i16> {
+fn parse_month_name(text: &str) -> Option<i16> {
     if text.len() < 3 || !text.starts_with(char::is_alphabetic) {
         return None;
     }
     let text = canonical_name(text);
-    (1..).zip(MONTHS).find(|(_, names)| names.contains(&&*text)).map(|(number, _)| number)
+    (1..).zip(MONTH_NAMES).find(|(_, names)| names.contains(&&*text)).map(|(number, _)| number)
 }
 
 /// Normalises text such as `OCT-1`, which a spreadsheet interprets as a date and writes as `01-Oct`.
@@ -187,7 +187,7 @@ fn day_of_month(cell: &str) -> Option<String> {
         _ => return None,
     };
     let number = digits.parse::<u16>().ok()? % 100;
-    let name = SHORT_MONTHS.get(usize::try_from(month(name)?).ok()? - 1)?;
+    let name = SHORT_MONTHS.get(usize::try_from(parse_month_name(name)?).ok()? - 1)?;
     Some(format!("{name}-{number}"))
 }
 

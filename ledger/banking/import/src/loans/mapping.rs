@@ -2,7 +2,7 @@
 
 use crate::error::ImportError;
 use crate::mapping::{ContraRule, FileFormat};
-use fen_tabular::{Table, from_toml};
+use fen_tabular::{TableReader, from_toml};
 use serde::Deserialize;
 use std::io::Read;
 use std::path::Path;
@@ -77,7 +77,7 @@ impl LoanMapping {
     pub(crate) fn read(path: &Path, text: &str) -> Result<Self, ImportError> {
         let invalid = |message: String| ImportError::usage(format!("{}: {message}", path.display()));
         let mapping: Self = from_toml(text)
-            .map_err(|error| invalid(error).help("docs/import.md explains every key of a mapping"))?;
+            .map_err(|error| invalid(error).with_help("docs/import.md explains every key of a mapping"))?;
         if crate::date::read_date(&mapping.as_of, "%Y-%m-%d").is_err() {
             return Err(invalid(format!("as_of: invalid date '{}': use YYYY-MM-DD", mapping.as_of)));
         }
@@ -87,7 +87,7 @@ impl LoanMapping {
         Ok(mapping)
     }
 
-    pub(super) fn namespace(&self) -> Uuid {
+    pub(super) fn id_namespace(&self) -> Uuid {
         Uuid::parse_str(&self.namespace)
             .unwrap_or_else(|_| Uuid::new_v5(&Uuid::NAMESPACE_OID, self.namespace.as_bytes()))
     }
@@ -101,9 +101,12 @@ impl LoanMapping {
 }
 
 impl ColumnIndexes {
-    pub(super) fn find<R: Read>(mapping: &LoanMapping, table: &Table<R>) -> Result<Self, String> {
+    pub(super) fn resolve_columns<R: Read>(
+        mapping: &LoanMapping,
+        table: &TableReader<R>,
+    ) -> Result<Self, String> {
         let index_of = |name: &String| {
-            let found = table.column(name).map_err(|error| error.to_string())?;
+            let found = table.find_column(name).map_err(|error| error.to_string())?;
             found.ok_or_else(|| format!("columns: there is no column \"{name}\""))
         };
         let optional_index = |name: &Option<String>| name.as_ref().map(index_of).transpose();

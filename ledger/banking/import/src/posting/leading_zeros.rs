@@ -5,7 +5,7 @@
 
 use super::{BatchPoster, PendingTransfer, RowOutcome};
 use crate::error::ImportError;
-use crate::key::Padding;
+use crate::key::ZeroPadding;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Maximum number of ids looked up per import to determine the zero padding.
@@ -46,9 +46,10 @@ impl BatchPoster<'_> {
                 match same {
                     Some((id, existing)) => {
                         self.claimed.insert(id);
-                        let row_outcome =
-                            RowOutcome::exists(self.day_field.belongs_to_day(&existing, row.1.day));
-                        self.counts.count(row_outcome, row.1, "exists");
+                        let row_outcome = RowOutcome::for_existing_transfer(
+                            self.day_field.belongs_to_day(&existing, row.1.day),
+                        );
+                        self.counts.count_outcome(row_outcome, row.1, "exists");
                     }
                     None => new.push(row),
                 }
@@ -62,11 +63,11 @@ impl BatchPoster<'_> {
     }
 
     /// Returns the zero padding under which one of these rows exists in the ledger, if any does.
-    fn detect_padding(&mut self, rows: &[&PendingTransfer]) -> Result<Option<Padding>, ImportError> {
-        let mut candidates: Vec<(TransferId, Padding, &Transfer)> = Vec::new();
+    fn detect_padding(&mut self, rows: &[&PendingTransfer]) -> Result<Option<ZeroPadding>, ImportError> {
+        let mut candidates: Vec<(TransferId, ZeroPadding, &Transfer)> = Vec::new();
         for (index, (transfer, pending)) in rows.iter().enumerate() {
             let Some(alternatives) = &pending.alternatives else { continue };
-            for padding in alternatives.paddings(index < PAIR_PROBE_ROWS) {
+            for padding in alternatives.possible_paddings(index < PAIR_PROBE_ROWS) {
                 let ids = alternatives.padded_ids(&padding).into_iter().map(TransferId::new);
                 let ids = ids.filter(|id| !self.claimed.contains(id));
                 candidates.extend(ids.map(|id| (id, padding.clone(), transfer)));

@@ -2,7 +2,7 @@
 //! whether a spreadsheet has rounded the column's numbers.
 
 use crate::reason::{FileError, ItemError, Reason};
-use crate::rows::{FIELDS, YearLastDate, year_last_date};
+use crate::rows::{ITEM_FIELDS, YearLastDate, year_last_date};
 use crate::rules::DateOrder;
 use crate::values::excerpt;
 
@@ -24,20 +24,22 @@ pub(super) struct ColumnHints {
     is_configured: bool,
     has_both_orders: bool,
     /// For each field, whether a number was seen that a spreadsheet has not rounded.
-    is_exact: [bool; FIELDS.len()],
+    is_exact: [bool; ITEM_FIELDS.len()],
 }
 
 impl ColumnHints {
-    pub(super) fn with_order(order: Option<DateOrder>) -> Self {
+    pub(super) fn with_date_order(order: Option<DateOrder>) -> Self {
         Self { order, is_configured: order.is_some(), ..Self::default() }
     }
 
     /// Updates the inferred properties from a row.
-    pub(super) fn observe(&mut self, cells: &[String; FIELDS.len()]) {
+    pub(super) fn observe_row(&mut self, cells: &[String; ITEM_FIELDS.len()]) {
         for index in NUMBER_FIELDS {
             self.is_exact[index] |= is_spreadsheet_rounded(&cells[index]) == Some(false);
         }
-        for observed in DATE_FIELDS.iter().filter_map(|index| year_last_date(&cells[*index])?.order()) {
+        for observed in
+            DATE_FIELDS.iter().filter_map(|index| year_last_date(&cells[*index])?.infer_date_order())
+        {
             if !self.is_configured && *self.order.get_or_insert(observed) != observed {
                 self.has_both_orders = true;
             }
@@ -52,7 +54,7 @@ impl ColumnHints {
     /// Returns an error if the row has an ambiguous date that needs a rule for the order of day and month.
     pub(super) fn ambiguous_date_error(
         &self,
-        cells: &[String; FIELDS.len()],
+        cells: &[String; ITEM_FIELDS.len()],
         line: u64,
     ) -> Option<FileError> {
         if self.date_order().is_some() {
@@ -68,7 +70,7 @@ impl ColumnHints {
         };
         let message = format!("'{}' may begin with the day or with the month: {cause}", excerpt(text));
         Some(
-            FileError::of(Reason::DateInvalid, fen_messages::message!("error-line", line), message)
+            FileError::with_reason(Reason::DateInvalid, fen_messages::message!("error-line", line), message)
                 .with_help(
                     "no item was executed; set it in the rules: [csv] dates = \"dd/mm/yyyy\" or \
              \"mm/dd/yyyy\"; or write dates as 2026-03-02",
@@ -78,7 +80,7 @@ impl ColumnHints {
 
     /// Returns an error if a spreadsheet has rounded one of the row's numbers, so that the original cannot be
     /// identified.
-    pub(super) fn rounded_number_error(&self, cells: &[String; FIELDS.len()]) -> Option<ItemError> {
+    pub(super) fn rounded_number_error(&self, cells: &[String; ITEM_FIELDS.len()]) -> Option<ItemError> {
         let looks_rounded =
             |index: &usize| !self.is_exact[*index] && is_spreadsheet_rounded(&cells[*index]) == Some(true);
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
@@ -111,17 +113,17 @@ pub(crate) fn unwrap_formula_cell(cell: &str) -> &str {
 mod tests {
     use super::*;
 
-    fn row(account: &str, on: &str) -> [String; FIELDS.len()] {
-        let mut cells: [String; FIELDS.len()] = Default::default();
+    fn sample_row(account: &str, on: &str) -> [String; ITEM_FIELDS.len()] {
+        let mut cells: [String; ITEM_FIELDS.len()] = Default::default();
         (cells[6], cells[9]) = (account.to_owned(), on.to_owned());
         cells
     }
 
     #[test]
     fn rounded_numbers_are_reported_unless_column_has_exact_ones() {
-        let rounded = row("6222020200012340000", "");
+        let rounded = sample_row("6222020200012340000", "");
         let mut column = ColumnHints::default();
-        column.observe(&rounded);
+        column.observe_row(&rounded);
         assert!(
             column
                 .rounded_number_error(&rounded)
@@ -129,31 +131,31 @@ mod tests {
                 .message
                 .contains("'6222020200012340000' is a number")
         );
-        assert!(column.rounded_number_error(&row("=\"6222020200012340000\"", "")).is_none());
+        assert!(column.rounded_number_error(&sample_row("=\"6222020200012340000\"", "")).is_none());
         assert!(
-            column.rounded_number_error(&row("100000000000000", "")).is_none(),
+            column.rounded_number_error(&sample_row("100000000000000", "")).is_none(),
             "spreadsheets preserve 15 digits"
         );
-        column.observe(&row("6222020200012345678", ""));
+        column.observe_row(&sample_row("6222020200012345678", ""));
         assert!(column.rounded_number_error(&rounded).is_none());
     }
 
     #[test]
     fn one_unambiguous_date_determines_the_order() {
-        let ambiguous = row("", "04/11/2026");
+        let ambiguous = sample_row("", "04/11/2026");
         let mut column = ColumnHints::default();
-        column.observe(&ambiguous);
+        column.observe_row(&ambiguous);
         assert!(column.ambiguous_date_error(&ambiguous, 2).unwrap().message.contains("no other date"));
-        assert!(column.ambiguous_date_error(&row("", "04/04/2026"), 2).is_none());
-        column.observe(&row("", "13-11-2026"));
+        assert!(column.ambiguous_date_error(&sample_row("", "04/04/2026"), 2).is_none());
+        column.observe_row(&sample_row("", "13-11-2026"));
         assert_eq!(
             (column.date_order(), column.ambiguous_date_error(&ambiguous, 2)),
             (Some(DateOrder::DayFirst), None)
         );
-        column.observe(&row("", "11/13/2026"));
+        column.observe_row(&sample_row("", "11/13/2026"));
         assert!(column.ambiguous_date_error(&ambiguous, 2).unwrap().message.contains("others the month"));
         assert!(
-            ColumnHints::with_order(Some(DateOrder::MonthFirst))
+            ColumnHints::with_date_order(Some(DateOrder::MonthFirst))
                 .ambiguous_date_error(&ambiguous, 2)
                 .is_none()
         );

@@ -6,7 +6,7 @@ use crate::check::CheckedFile;
 use crate::encrypted::PaymentFilePart;
 use crate::ids::FileIds;
 use crate::rules::PaymentFileRules;
-use crate::shared_ids::{Disambiguator, RepeatedIdHashes};
+use crate::shared_ids::{DisambiguatingSource, RepeatedIdHashes};
 use crate::submission::{FileInspection, Submission};
 use crate::{payment_index, texts};
 use fen_book::payment_files::BatchFile;
@@ -44,7 +44,8 @@ pub(super) fn write_draft(
         // The items that share an id are known only after the first pass.
         let shared = RepeatedIdHashes { names: shared.clone(), duplicates: Some(twice.clone()) };
         let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
-        filed.write_texts(&mut Disambiguator::new(filed.open_original_file()?, shared), &mut |_| {})?;
+        filed
+            .write_texts(&mut DisambiguatingSource::new(filed.open_original_file()?, shared), &mut |_| {})?;
     }
     texts::build_text_index(draft, names).map_err(io_error_at(&texts_path))?;
     let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));

@@ -49,7 +49,7 @@ impl Read for HashingReader<'_> {
 ///
 /// # Errors
 /// Returns an error if the file is rejected.
-pub fn inspect(
+pub fn inspect_file(
     path: &Path,
     rules: &PaymentFileRules,
     submission: &Submission<'_>,
@@ -119,7 +119,7 @@ fn build_registry_record(
     };
     let earliest = rules.earliest_business_day(submission.today, submission.now);
     // A payment due on a holiday is made on the next business day.
-    let rolled = |day| rules.holidays().map_or(day, |holidays| holidays.rolled(day));
+    let rolled = |day| rules.holiday_calendar().map_or(day, |holidays| holidays.rolled(day));
     let first_on = checked.first_on.map_or(earliest, |requested| rolled(requested).max(earliest));
     let first_instant_on = checked.instant_days.keys().next().filter(|_| checked.executes_instantly());
     let first_on =
@@ -133,7 +133,7 @@ fn build_registry_record(
         content: if submission.only_new { content_of_new(content) } else { content },
         acceptance,
         items: checked.items,
-        sum: sum_of(checked),
+        sum: registry_total(checked),
         ledger: LedgerCode::new(checked.ledger),
         first_on: BusinessDate::new(first_on.number()),
         submitted_by: submission.by.to_owned(),
@@ -142,7 +142,7 @@ fn build_registry_record(
 }
 
 /// Returns a file's total as the registry records it.
-pub(super) fn sum_of(checked: &CheckedFile) -> Amount {
+pub(super) fn registry_total(checked: &CheckedFile) -> Amount {
     let sum = if checked.ledger == 0 { checked.sum.0 } else { checked.minor };
     Amount::new(if checked.requests_amount_due { 0 } else { sum })
 }
@@ -161,7 +161,7 @@ pub fn content_of_new(content: [u8; 32]) -> [u8; 32] {
 /// Validates an all-or-nothing file, which must contain only transfers for a single day. It runs as one
 /// linked command if it fits, and through reservations otherwise.
 fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Acceptance, FileError> {
-    let rejected = |reason, message: String| Err(FileError::of(reason, "group header", message));
+    let rejected = |reason, message: String| Err(FileError::with_reason(reason, "group header", message));
     if let Some((position, id, error)) = checked.listed_errors.first() {
         return rejected(
             error.reason,

@@ -1,6 +1,6 @@
 //! Operations on one stored file: executing it, reading it, and erasing or replicating its payer texts.
 
-use super::inspection::{format_totals, sum_of};
+use super::inspection::{format_totals, registry_total};
 use super::{
     DUPLICATES_FILE, FileStoreError, LATE_ARRIVAL_FILE, SHARED_IDS_FILE, StoredFile, TOTALS_FILE,
     has_outcomes, io_error_at,
@@ -9,14 +9,14 @@ use crate::booking_dates::LateArrival;
 use crate::check::validate_file;
 use crate::encrypted::{self, PaymentFilePart};
 use crate::extract::ExtractReader;
-use crate::item::{FileElement, Item, ItemSource, PayerTexts};
+use crate::item::{FileElement, ItemSource, PayerTexts, PaymentItem};
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{PaymentLedger, known_accounts};
 use crate::legacy_accounts::ResolvingSource;
 use crate::open::open;
 use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, run};
-use crate::shared_ids::{Disambiguator, RepeatedIdHashes};
+use crate::shared_ids::{DisambiguatingSource, RepeatedIdHashes};
 use crate::texts::{self, RecordWriter, TextNodes};
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress};
 use fen_book::{AccountId, LedgerCode};
@@ -79,21 +79,21 @@ impl StoredFile {
     /// Verifies the registered totals. The submitter declares them, and they determine whether the file needs
     /// approval.
     fn verify_totals(&self, registered: &BatchFile) -> Result<(), RunError> {
-        if self.totals()? == format_totals(registered.items, registered.sum, registered.ledger) {
+        if self.read_totals()? == format_totals(registered.items, registered.sum, registered.ledger) {
             return Ok(());
         }
         let message = "no payments were made: the file's item count, sum or currency differs from its registry \
              entry; cancel it and submit it under another message id";
-        Err(FileError::of(Reason::ControlSumWrong, "", message).into())
+        Err(FileError::with_reason(Reason::ControlSumWrong, "", message).into())
     }
 
     /// Returns the totals that were calculated when the file was stored.
-    fn totals(&self) -> Result<String, FileStoreError> {
+    fn read_totals(&self) -> Result<String, FileStoreError> {
         let path = self.directory.join(TOTALS_FILE);
         match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let checked = validate_file(self.open_items()?.as_mut(), &mut |_| {})?;
-                Ok(format_totals(checked.items, sum_of(&checked), LedgerCode::new(checked.ledger)))
+                Ok(format_totals(checked.items, registry_total(&checked), LedgerCode::new(checked.ledger)))
             }
             read => read.map_err(io_error_at(&path)),
         }
@@ -113,7 +113,7 @@ impl StoredFile {
         } else {
             None
         };
-        Ok(Box::new(Disambiguator::new(source, RepeatedIdHashes { names: ids, duplicates })))
+        Ok(Box::new(DisambiguatingSource::new(source, RepeatedIdHashes { names: ids, duplicates })))
     }
 
     fn raw_source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
@@ -143,7 +143,7 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the extract cannot replace the copy of the file, or an I/O operation fails.
-    pub fn erase_remittance_texts(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
+    pub fn erase_remittance_texts(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
         if !self.verify_and_sync_extract(item)? {
             return Ok(false);
         }
@@ -151,7 +151,7 @@ impl StoredFile {
         let store = texts::FILE_NAMES.map(|name| self.directory.join(name));
         let has_store = store.iter().all(|path| path.exists());
         if let Some(item) = item.filter(|_| has_store) {
-            texts::erase(&self.directory, self.ids, self.ids.item_id(item, 0))
+            texts::erase_payment_texts(&self.directory, self.ids, self.ids.item_id(item, 0))
                 .map_err(io_error_at(&store[0]))?;
         }
         let text_files: &[PathBuf] = if item.is_none() { &store } else { &[] };
@@ -170,7 +170,7 @@ impl StoredFile {
     /// Returns an error if the file cannot be read or an I/O operation fails.
     pub(crate) fn rewrite_texts(
         &self,
-        texts: &mut dyn FnMut(&Item) -> Option<PayerTexts>,
+        texts: &mut dyn FnMut(&PaymentItem) -> Option<PayerTexts>,
     ) -> Result<(), FileStoreError> {
         self.write_texts(self.open_items()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
         texts::build_text_index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
@@ -180,7 +180,7 @@ impl StoredFile {
     pub(super) fn write_texts(
         &self,
         source: &mut dyn ItemSource,
-        change: &mut dyn FnMut(&mut Item),
+        change: &mut dyn FnMut(&mut PaymentItem),
     ) -> Result<(), FileStoreError> {
         let path = self.directory.join(texts::FILE_NAMES[0]);
         let part = PaymentFilePart::create(&path).map_err(io_error_at(&path))?;
@@ -200,14 +200,14 @@ impl StoredFile {
     /// # Errors
     /// Returns an error if the texts cannot be read or no node is reachable.
     pub fn replicate_remittance_texts(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
-        let shared =
-            texts::replicate(&self.directory, self.ids.key(), nodes).map_err(io_error_at(&self.directory))?;
+        let shared = texts::replicate_texts(&self.directory, self.ids.key(), nodes)
+            .map_err(io_error_at(&self.directory))?;
         Ok(shared?)
     }
 
     /// Verifies that the extract covers the entire file and syncs it to disk. Returns whether the file
     /// contains the requested item.
-    fn verify_and_sync_extract(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
+    fn verify_and_sync_extract(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
         let path = self.directory.join("extract");
         let corrupt_extract = || Err(FileError::malformed("", "the file's extract is corrupt"));
         let file = encrypted::read(&path).map_err(io_error_at(&path))?;

@@ -10,12 +10,12 @@
 //! rules define a namespace, as names. **Limits.** Those of the XML reader. An error in one item is recorded
 //! on that item; a schema violation rejects the file.
 
-use super::namespace::format_of;
-use super::schema::{ContentModel, ElementLevel, PAIN_001_ROOT, PAIN_008_ROOT, SchemaVersion, Tag};
-use super::xml::{Fragment, Token, XmlReader};
+use super::namespace::format_for_namespace;
+use super::schema::{ContentModel, ElementLevel, ElementTag, PAIN_001_ROOT, PAIN_008_ROOT, SchemaVersion};
+use super::xml::{XmlFragment, XmlReader, XmlToken};
 use crate::item::{
-    ControlSum, FileElement, FileHeader, Item, ItemOperation, ItemSource, PayerTexts, PaymentBlock,
-    PaymentDetails, PaymentFileFormat,
+    ControlSum, FileElement, FileHeader, ItemOperation, ItemSource, PayerTexts, PaymentBlock, PaymentDetails,
+    PaymentFileFormat, PaymentItem,
 };
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::PaymentFileRules;
@@ -52,7 +52,7 @@ struct BlockDefaults {
 /// The item's own values, collected while it is parsed.
 #[derive(Default)]
 struct ItemDraft {
-    item: Item,
+    item: PaymentItem,
     account: Option<Result<u128, ItemError>>,
     purpose: String,
     product: Option<Result<u128, ItemError>>,
@@ -84,7 +84,7 @@ pub struct PaymentInitiationParser<'a, R> {
     /// The qualified names of the root, the message and its last block.
     names: Vec<String>,
     /// The element whose children are being read: an account, a purpose or a party.
-    owner: Tag,
+    owner: ElementTag,
     header: Option<Box<FileHeader>>,
     block: PaymentBlock,
     block_defaults: BlockDefaults,
@@ -102,14 +102,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// Returns an error if the file is not XML or this release does not support its message type.
     pub fn open(file: R, rules: &'a PaymentFileRules) -> Result<Self, FileError> {
         let mut xml = XmlReader::new(file);
-        if xml.next()? != Token::Open {
+        if xml.next()? != XmlToken::Open {
             return Err(xml.format_error("the file contains no message"));
         }
         let (prefix, local) =
             xml.name().split_once(':').map_or(("", xml.name()), |(prefix, local)| (prefix, local));
         let declared = if prefix.is_empty() { "xmlns".to_owned() } else { format!("xmlns:{prefix}") };
         let namespace = xml.attribute(&declared).unwrap_or_default();
-        let format = format_of(namespace).map_err(|name| {
+        let format = format_for_namespace(namespace).map_err(|name| {
             xml.format_error(format!("unsupported message type '{}'", excerpt(name))).with_help(
                 "send pain.001.001.03, .09 or .11 (credit transfers), or pain.008.001.02, .08 or .10 (direct debits)",
             )
@@ -128,10 +128,10 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             xml,
             rules,
             format,
-            levels: vec![ElementLevel::new(ContentModel::Sequence(parts), Tag::None)],
+            levels: vec![ElementLevel::new(ContentModel::Sequence(parts), ElementTag::None)],
             prefix,
             names,
-            owner: Tag::None,
+            owner: ElementTag::None,
             header: None,
             block: PaymentBlock::default(),
             block_defaults: BlockDefaults::default(),
@@ -183,7 +183,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn on_open(&mut self) -> Result<Option<FileElement>, FileError> {
+    fn on_start_tag(&mut self) -> Result<Option<FileElement>, FileError> {
         let schema_version = self.schema_version();
         let level = self
             .levels
@@ -200,7 +200,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
         if let Some(ElementLevel { content: ContentModel::Any, tag, .. }) = self.levels.last()
             && let Some(name) = self.xml.name().strip_prefix(self.prefix.as_str())
         {
-            part.tag = tag.of_child(name);
+            part.tag = tag.child_tag(name);
         }
         if has_text {
             return Err(self.format_error("unexpected text between elements"));
@@ -212,13 +212,13 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
         }
         self.levels.push(ElementLevel::new(part.content, part.tag));
         match part.tag {
-            Tag::GroupHeader => self.header = Some(Box::default()),
-            Tag::Block => {
+            ElementTag::GroupHeader => self.header = Some(Box::default()),
+            ElementTag::Block => {
                 (self.block, self.block_defaults) = (PaymentBlock::default(), BlockDefaults::default());
                 (self.is_block_pending, self.is_in_block) = (true, true);
             }
-            Tag::Item => {
-                (self.draft, self.owner) = (Some(ItemDraft::default()), Tag::None);
+            ElementTag::Item => {
+                (self.draft, self.owner) = (Some(ItemDraft::default()), ElementTag::None);
                 if let Some(draft) = &mut self.draft {
                     draft.item.is_instant = self.block_defaults.is_instant;
                     draft.texts.details.clone_from(&self.block_defaults.details);
@@ -227,24 +227,24 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                     return Ok(Some(FileElement::Block(Box::new(self.block.clone()))));
                 }
             }
-            Tag::Amount => self.on_amount_open(),
-            Tag::Initiator
-            | Tag::DebtorAccount
-            | Tag::CreditorAccount
-            | Tag::OtherAccount
-            | Tag::Purpose
-            | Tag::CategoryPurpose
-            | Tag::LocalInstrument => self.owner = part.tag,
+            ElementTag::Amount => self.on_amount_open(),
+            ElementTag::Initiator
+            | ElementTag::DebtorAccount
+            | ElementTag::CreditorAccount
+            | ElementTag::OtherAccount
+            | ElementTag::Purpose
+            | ElementTag::CategoryPurpose
+            | ElementTag::LocalInstrument => self.owner = part.tag,
             _ => {}
         }
         Ok(None)
     }
 
-    fn on_close(&mut self) -> Result<Option<FileElement>, FileError> {
+    fn on_end_tag(&mut self) -> Result<Option<FileElement>, FileError> {
         let Some(level) = self.levels.pop() else { return Ok(None) };
         level.close(self.schema_version()).map_err(|message| self.format_error(message))?;
         match level.content {
-            ContentModel::Any if level.tag == Tag::OwnName => self.record_party_name(),
+            ContentModel::Any if level.tag == ElementTag::OwnName => self.record_party_name(),
             ContentModel::Any => self.record_payment_detail(level.tag),
             ContentModel::Text(max_chars) => {
                 let text = self.text_buffer();
@@ -270,7 +270,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// Records the name of the current debtor or creditor. The contents of a party are not validated.
     fn record_party_name(&mut self) {
         let name: String = self.xml.text().trim().chars().take(NAME_CHARS_MAX).collect();
-        let is_debtor = matches!(self.levels.last(), Some(ElementLevel { tag: Tag::Debtor, .. }));
+        let is_debtor = matches!(self.levels.last(), Some(ElementLevel { tag: ElementTag::Debtor, .. }));
         match &mut self.draft {
             Some(draft) if is_debtor => draft.texts.debtor.name = name,
             Some(draft) => draft.texts.creditor.name = name,
@@ -280,7 +280,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
 
     /// Records a payment detail of the current item, or of all items of the block.
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn record_payment_detail(&mut self, tag: Tag) {
+    fn record_payment_detail(&mut self, tag: ElementTag) {
         /// The maximum length of an identifier, in characters.
         const ID_MAX: usize = 35;
         let details = match &mut self.draft {
@@ -288,10 +288,10 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             None => &mut self.block_defaults.details,
         };
         let (field, chars_max) = match tag {
-            Tag::MandateId => (&mut details.mandate_id, ID_MAX),
-            Tag::CreditorId => (&mut details.creditor_id, ID_MAX),
-            Tag::UltimateDebtorName => (&mut details.ultimate_debtor, NAME_CHARS_MAX),
-            Tag::UltimateCreditorName => (&mut details.ultimate_creditor, NAME_CHARS_MAX),
+            ElementTag::MandateId => (&mut details.mandate_id, ID_MAX),
+            ElementTag::CreditorId => (&mut details.creditor_id, ID_MAX),
+            ElementTag::UltimateDebtorName => (&mut details.ultimate_debtor, NAME_CHARS_MAX),
+            ElementTag::UltimateCreditorName => (&mut details.ultimate_creditor, NAME_CHARS_MAX),
             _ => return,
         };
         *field = self.xml.text().trim().chars().take(chars_max).collect();
@@ -303,14 +303,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn close_composite_element(&mut self, tag: Tag) -> Option<FileElement> {
+    fn close_composite_element(&mut self, tag: ElementTag) -> Option<FileElement> {
         match tag {
-            Tag::GroupHeader => self.header.take().map(FileElement::Header),
-            Tag::Block => {
+            ElementTag::GroupHeader => self.header.take().map(FileElement::Header),
+            ElementTag::Block => {
                 self.is_in_block = false;
                 None
             }
-            Tag::EquivalentAmount => {
+            ElementTag::EquivalentAmount => {
                 let item = &mut self.draft.as_mut()?.item;
                 (item.declared_amount, item.amount) = (item.control_sum(), 0);
                 item.record_error(ItemError::new(
@@ -319,7 +319,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 ));
                 None
             }
-            Tag::Item => {
+            ElementTag::Item => {
                 self.items += 1;
                 let draft = self.draft.take()?;
                 Some(FileElement::Item(self.finish(draft)))
@@ -329,10 +329,10 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn handle_leaf_element(&mut self, tag: Tag, text: &str) -> Result<(), FileError> {
+    fn handle_leaf_element(&mut self, tag: ElementTag, text: &str) -> Result<(), FileError> {
         match tag {
-            Tag::MessageId => text.clone_into(&mut self.header_mut().message_id),
-            Tag::Created => {
+            ElementTag::MessageId => text.clone_into(&mut self.header_mut().message_id),
+            ElementTag::Created => {
                 if !is_date_time(text) {
                     return Err(
                         self.format_error(format!("'{}' is not a valid date and time", excerpt(text)))
@@ -340,8 +340,10 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 }
                 text.clone_into(&mut self.header_mut().created);
             }
-            Tag::Authorisation if text == ALL_OR_NOTHING => self.header_mut().acceptance = Acceptance::Whole,
-            Tag::Count => {
+            ElementTag::Authorisation if text == ALL_OR_NOTHING => {
+                self.header_mut().acceptance = Acceptance::Whole
+            }
+            ElementTag::Count => {
                 let count: u64 = text.parse().map_err(|_| {
                     self.format_error(format!("'{}' is not a valid item count", excerpt(text)))
                 })?;
@@ -351,23 +353,26 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                     self.header_mut().items = Some(count);
                 }
             }
-            Tag::Sum => {
+            ElementTag::Sum => {
                 let sum = ControlSum::parse(text).ok_or_else(|| {
                     self.format_error(format!("'{}' is not a sum", excerpt(text)))
                         .with_help("write the sum of the amounts with a decimal point, such as 20500.50")
                 })?;
                 if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
             }
-            Tag::PartyName if self.owner == Tag::Initiator => {
+            ElementTag::PartyName if self.owner == ElementTag::Initiator => {
                 text.clone_into(&mut self.header_mut().initiator);
             }
-            Tag::PartyId if self.owner == Tag::Initiator && self.header_mut().initiator.is_empty() => {
+            ElementTag::PartyId
+                if self.owner == ElementTag::Initiator && self.header_mut().initiator.is_empty() =>
+            {
                 text.clone_into(&mut self.header_mut().initiator);
             }
-            Tag::BlockId => text.clone_into(&mut self.block.id),
-            Tag::Method => self.handle_payment_method(text)?,
-            Tag::OnDay | Tag::OnInstant => {
-                let day = if tag == Tag::OnDay { parse_date(text) } else { self.rules.day_of_instant(text) };
+            ElementTag::BlockId => text.clone_into(&mut self.block.id),
+            ElementTag::Method => self.handle_payment_method(text)?,
+            ElementTag::OnDay | ElementTag::OnInstant => {
+                let day =
+                    if tag == ElementTag::OnDay { parse_date(text) } else { self.rules.day_of_instant(text) };
                 self.block_defaults.on = Some(day.ok_or_else(|| {
                     let mut error = self.format_error(format!("'{}' is not a date", excerpt(text)));
                     error.reason = Reason::DateInvalid;
@@ -400,13 +405,13 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn item_leaf(&mut self, tag: Tag, text: &str) {
+    fn item_leaf(&mut self, tag: ElementTag, text: &str) {
         match tag {
-            Tag::Iban => {
+            ElementTag::Iban => {
                 let account = values::iban_account(text);
                 self.record_account(account.or_else(|error| values::lenient_iban(text).ok_or(error)), text);
             }
-            Tag::AccountOther => {
+            ElementTag::AccountOther => {
                 let id = self.rules.id_for_name(text).ok_or_else(|| {
                     ItemError::new(
                         Reason::AccountIncorrect,
@@ -416,11 +421,11 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 let name = if values::parse_id(text).is_some() { "" } else { text };
                 self.record_account(id, name);
             }
-            Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => {
+            ElementTag::Code if matches!(self.owner, ElementTag::Purpose | ElementTag::CategoryPurpose) => {
                 self.record_purpose(text);
             }
-            Tag::Code if self.owner == Tag::LocalInstrument => self.set_instant(text == "INST"),
-            Tag::Proprietary if self.owner == Tag::LocalInstrument => {
+            ElementTag::Code if self.owner == ElementTag::LocalInstrument => self.set_instant(text == "INST"),
+            ElementTag::Proprietary if self.owner == ElementTag::LocalInstrument => {
                 self.set_instant(false);
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
@@ -438,7 +443,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             _ => {
                 let rules = self.rules;
                 if let Some(draft) = &mut self.draft {
-                    draft.leaf(tag, text, rules);
+                    draft.apply_leaf_value(tag, text, rules);
                 }
             }
         }
@@ -467,14 +472,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
 
     fn record_account(&mut self, account: Result<u128, ItemError>, name: &str) {
         let account_tags = match self.format {
-            PaymentFileFormat::CreditTransfer(_) => (Tag::CreditorAccount, Tag::DebtorAccount),
+            PaymentFileFormat::CreditTransfer(_) => (ElementTag::CreditorAccount, ElementTag::DebtorAccount),
             PaymentFileFormat::DirectDebit(_) | PaymentFileFormat::Csv | PaymentFileFormat::Ndjson => {
-                (Tag::DebtorAccount, Tag::CreditorAccount)
+                (ElementTag::DebtorAccount, ElementTag::CreditorAccount)
             }
         };
         match &mut self.draft {
             Some(draft) if self.owner == account_tags.0 => {
-                let is_debtor = account_tags.0 == Tag::DebtorAccount;
+                let is_debtor = account_tags.0 == ElementTag::DebtorAccount;
                 let texts = &mut draft.texts;
                 let party = if is_debtor { &mut texts.debtor } else { &mut texts.creditor };
                 name.clone_into(&mut party.account);
@@ -489,7 +494,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     fn on_amount_open(&mut self) {
-        let currency = values::currency(self.xml.attribute("Ccy").unwrap_or_default());
+        let currency = values::parse_currency(self.xml.attribute("Ccy").unwrap_or_default());
         let Some(draft) = &mut self.draft else { return };
         draft.item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
         draft.currency = Some(currency);
@@ -500,7 +505,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     /// Builds the item from its own values and those of its block.
-    fn finish(&self, draft: ItemDraft) -> Item {
+    fn finish(&self, draft: ItemDraft) -> PaymentItem {
         let ItemDraft { mut item, account, purpose, product, loan_terms, mut texts, .. } = draft;
         if let Some(error) = &self.block_defaults.error {
             item.record_error(error.clone());
@@ -549,7 +554,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 Some(Err(error)) => item.record_error(error),
                 None => {
                     item.product_id =
-                        self.rules.id_for_name(self.rules.default_of("product_id")).unwrap_or(0);
+                        self.rules.id_for_name(self.rules.field_default("product_id")).unwrap_or(0);
                 }
             }
             match crate::rows::parse_terms(&loan_terms.each_ref().map(String::as_str), None) {
@@ -561,7 +566,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 }
 
-impl<'a, R: Read> PaymentInitiationParser<'a, Fragment<R>> {
+impl<'a, R: Read> PaymentInitiationParser<'a, XmlFragment<R>> {
     /// Resumes parsing between two items, at byte `offset` of the file, after `items` items.
     pub(super) fn resume(
         (file, offset): (R, u64),
@@ -577,7 +582,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, Fragment<R>> {
             levels,
             prefix,
             names,
-            owner: Tag::None,
+            owner: ElementTag::None,
             header: None,
             block,
             block_defaults,
@@ -591,23 +596,23 @@ impl<'a, R: Read> PaymentInitiationParser<'a, Fragment<R>> {
 
 impl ItemDraft {
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn leaf(&mut self, tag: Tag, text: &str, rules: &PaymentFileRules) {
+    fn apply_leaf_value(&mut self, tag: ElementTag, text: &str, rules: &PaymentFileRules) {
         match tag {
-            Tag::InstructionId => text.clone_into(&mut self.item.instruction_id),
-            Tag::EndToEndId => text.clone_into(&mut self.item.end_to_end_id),
-            Tag::Amount => {
+            ElementTag::InstructionId => text.clone_into(&mut self.item.instruction_id),
+            ElementTag::EndToEndId => text.clone_into(&mut self.item.end_to_end_id),
+            ElementTag::Amount => {
                 if let Some(currency) = &self.currency {
                     self.item.parse_amount(text, currency);
                 }
             }
-            Tag::Reference => {
+            ElementTag::Reference => {
                 self.item.loan_id = rules.id_for_name(text).unwrap_or(0);
                 text.clone_into(&mut self.texts.reference);
             }
-            Tag::Unstructured if self.texts.remittance.len() < REMITTANCE_LINES_MAX => {
+            ElementTag::Unstructured if self.texts.remittance.len() < REMITTANCE_LINES_MAX => {
                 self.texts.remittance.push(text.to_owned());
             }
-            Tag::Remittance => {
+            ElementTag::Remittance => {
                 for (name, value) in text.split_whitespace().filter_map(|pair| pair.split_once('=')) {
                     let names = ["periods", "annual_rate", "daily_rate", "first_due_on"];
                     if let Some(index) = names.iter().position(|candidate| *candidate == name) {
@@ -654,9 +659,9 @@ impl<R: Read> ItemSource for PaymentInitiationParser<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
             let record = match self.xml.next()? {
-                Token::Open => self.on_open()?,
-                Token::Close => self.on_close()?,
-                Token::End => return Ok(None),
+                XmlToken::Open => self.on_start_tag()?,
+                XmlToken::Close => self.on_end_tag()?,
+                XmlToken::End => return Ok(None),
             };
             if record.is_some() {
                 return Ok(record);

@@ -8,7 +8,7 @@ const ISO_NAMESPACE_PREFIX: &str = "urn:iso:std:iso:20022:tech:xsd:";
 const SWISS_NAMESPACE_PREFIX: &str = "http://www.six-interbank-clearing.com/de/";
 
 /// Returns the format of a namespace or, if it is not supported, the part of it that names the message.
-pub(super) fn format_of(namespace: &str) -> Result<PaymentFileFormat, &str> {
+pub(super) fn format_for_namespace(namespace: &str) -> Result<PaymentFileFormat, &str> {
     let edition = namespace
         .strip_prefix(SWISS_NAMESPACE_PREFIX)
         .or_else(|| namespace.strip_prefix(ISO_NAMESPACE_PREFIX));
@@ -53,7 +53,7 @@ mod tests {
                 Err("pain.001.001.03.xsd"),
             ),
         ] {
-            assert_eq!(format_of(&namespace), expected);
+            assert_eq!(format_for_namespace(&namespace), expected);
         }
     }
 }

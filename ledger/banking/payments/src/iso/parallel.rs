@@ -27,7 +27,7 @@ const ITEM_TAG_SUFFIX: &[u8] = b"TxInf>";
 const ITEM_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
 
 /// Splits a file into chunks at item boundaries.
-struct Splitter<R> {
+struct ChunkSplitter<R> {
     file: R,
     /// Bytes that were read but not yet returned in a chunk.
     rest: Vec<u8>,
@@ -35,7 +35,7 @@ struct Splitter<R> {
     is_at_end: bool,
 }
 
-impl<R: Read> Splitter<R> {
+impl<R: Read> ChunkSplitter<R> {
     /// Returns the next chunk, or `None` at the end of the file.
     fn next_chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut search_from = self.chunk_bytes;
@@ -114,7 +114,7 @@ fn parse_chunk<R: Read>(file: Result<PaymentInitiationParser<'_, R>, FileError>)
 pub struct ParallelParser<'a, R> {
     rules: &'a PaymentFileRules,
     /// `None` once a single thread parses the remainder.
-    splitter: Option<Splitter<R>>,
+    splitter: Option<ChunkSplitter<R>>,
     /// Chunks whose records have not been emitted yet.
     pending_chunks: VecDeque<Vec<u8>>,
     /// The offset of the first pending chunk, and the number of items before it.
@@ -144,9 +144,9 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         file: R,
         rules: &'a PaymentFileRules,
     ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-        let mut splitter = Splitter { file, rest: Vec::new(), chunk_bytes, is_at_end: false };
+        let mut splitter = ChunkSplitter { file, rest: Vec::new(), chunk_bytes, is_at_end: false };
         let first = splitter.next_chunk().map_err(|error| read_error(0, &error))?.unwrap_or_default();
-        let parse_sequentially = |first, splitter: Splitter<R>| {
+        let parse_sequentially = |first, splitter: ChunkSplitter<R>| {
             let file = Cursor::new(first).chain(Cursor::new(splitter.rest)).chain(splitter.file);
             Ok(Box::new(PaymentInitiationParser::open(file, rules)?) as Box<dyn ItemSource + 'a>)
         };
@@ -171,11 +171,11 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             sequential: None,
             format,
         };
-        chunks.emit(first.len(), records);
+        chunks.queue_parsed_records(first.len(), records);
         Ok(Box::new(chunks))
     }
 
-    fn emit(&mut self, bytes: usize, records: Vec<FileElement>) {
+    fn queue_parsed_records(&mut self, bytes: usize, records: Vec<FileElement>) {
         self.offset += u64::try_from(bytes).unwrap_or(0);
         let items = records.iter().filter(|record| matches!(record, FileElement::Item(_))).count();
         self.items += u64::try_from(items).unwrap_or(0);
@@ -217,7 +217,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
                 ChunkEnd::File | ChunkEnd::Failed => break,
             }
             let bytes = self.pending_chunks.pop_front().map_or(0, |chunk| chunk.len());
-            self.emit(bytes, records);
+            self.queue_parsed_records(bytes, records);
             if !is_as_expected {
                 break;
             }
@@ -282,7 +282,7 @@ mod tests {
     use std::fmt::Write as _;
 
     /// Builds a message whose blocks have the given numbers of items.
-    fn message(blocks: &[usize]) -> String {
+    fn sample_message(blocks: &[usize]) -> String {
         let mut text = String::from(
             "<?xml version=\"1.0\"?>\n<p:Document xmlns:p=\"urn:iso:std:iso:20022:tech:xsd:pain.001.001.09\">\
              <p:CstmrCdtTrfInitn><p:GrpHdr><p:MsgId>M</p:MsgId><p:CreDtTm>2026-03-02T08:00:00</p:CreDtTm>\
@@ -336,7 +336,7 @@ mod tests {
 
     #[test]
     fn generated_message_is_valid() {
-        let (text, rules) = (message(&[3, 1, 2]), PaymentFileRules::default());
+        let (text, rules) = (sample_message(&[3, 1, 2]), PaymentFileRules::default());
         let (records, error) = collect_records(open_sequential(text.as_bytes(), &rules));
         assert_eq!((records.len(), error), (1 + 3 + 6, None));
     }
@@ -361,7 +361,7 @@ mod tests {
             hazards in proptest::collection::vec((any::<prop::sample::Index>(), 0..CHUNK_BOUNDARY_TEST_SNIPPETS.len()), 0..3),
             end in proptest::option::of(any::<prop::sample::Index>()),
         ) {
-            let mut text = message(&blocks);
+            let mut text = sample_message(&blocks);
             for (index, hazard) in hazards {
                 let tags: Vec<usize> = text.match_indices('<').map(|(index, _)| index).collect();
                 text.insert_str(tags[index.index(tags.len())], CHUNK_BOUNDARY_TEST_SNIPPETS[hazard]);

@@ -6,7 +6,7 @@ use ContentModel::{Any, Choice, Sequence, Text};
 
 /// Identifies the elements whose values Fen reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Tag {
+pub(super) enum ElementTag {
     /// The element is only validated.
     None,
     GroupHeader,
@@ -56,9 +56,9 @@ pub(super) enum Tag {
     Remittance,
 }
 
-impl Tag {
+impl ElementTag {
     /// Returns the tag of a child of this element, for the parts that Fen reads from unvalidated content.
-    pub(super) fn of_child(self, name: &str) -> Self {
+    pub(super) fn child_tag(self, name: &str) -> Self {
         match (self, name) {
             (Self::Debtor | Self::Creditor, "Nm") => Self::OwnName,
             (Self::UltimateDebtor, "Nm") => Self::UltimateDebtorName,
@@ -98,7 +98,7 @@ pub(super) struct ElementDecl {
     pub(super) content: ContentModel,
     pub(super) min: u16,
     pub(super) max: u16,
-    pub(super) tag: Tag,
+    pub(super) tag: ElementTag,
     /// The first and the last version that define the element.
     since: SchemaVersion,
     until: SchemaVersion,
@@ -117,7 +117,7 @@ pub(super) enum SchemaVersion {
     Latest,
 }
 
-const fn required(name: &'static str, content: ContentModel, tag: Tag) -> ElementDecl {
+const fn required(name: &'static str, content: ContentModel, tag: ElementTag) -> ElementDecl {
     ElementDecl {
         name,
         content,
@@ -130,7 +130,7 @@ const fn required(name: &'static str, content: ContentModel, tag: Tag) -> Elemen
     }
 }
 
-const fn optional(name: &'static str, content: ContentModel, tag: Tag) -> ElementDecl {
+const fn optional(name: &'static str, content: ContentModel, tag: ElementTag) -> ElementDecl {
     ElementDecl { min: 0, ..required(name, content, tag) }
 }
 
@@ -138,13 +138,13 @@ const fn repeated_element(
     name: &'static str,
     content: ContentModel,
     (min, max): (u16, u16),
-    tag: Tag,
+    tag: ElementTag,
 ) -> ElementDecl {
     ElementDecl { min, max, ..required(name, content, tag) }
 }
 
 const fn optional_since_latest(name: &'static str, content: ContentModel) -> ElementDecl {
-    ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, Tag::None) }
+    ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, ElementTag::None) }
 }
 
 /// Marks an element that the first version does not define.
@@ -158,11 +158,11 @@ const fn first_version_only(part: ElementDecl) -> ElementDecl {
 }
 
 const fn ignored_element(name: &'static str) -> ElementDecl {
-    optional(name, Any, Tag::None)
+    optional(name, Any, ElementTag::None)
 }
 
 const fn ignored_repeated_element(name: &'static str, max: u16) -> ElementDecl {
-    repeated_element(name, Any, (0, max), Tag::None)
+    repeated_element(name, Any, (0, max), ElementTag::None)
 }
 
 /// The maximum length of a date, which may include a time zone: `2026-03-02+01:00`.
@@ -170,238 +170,244 @@ const DATE_CHARS_MAX: usize = 16;
 
 /// The root content of a `pain.001`.
 pub(super) const PAIN_001_ROOT: &[ElementDecl] =
-    &[required("CstmrCdtTrfInitn", Sequence(CREDIT_TRANSFER_INITIATION), Tag::None)];
+    &[required("CstmrCdtTrfInitn", Sequence(CREDIT_TRANSFER_INITIATION), ElementTag::None)];
 
 /// The root content of a `pain.008`.
 pub(super) const PAIN_008_ROOT: &[ElementDecl] =
-    &[required("CstmrDrctDbtInitn", Sequence(DIRECT_DEBIT_INITIATION), Tag::None)];
+    &[required("CstmrDrctDbtInitn", Sequence(DIRECT_DEBIT_INITIATION), ElementTag::None)];
 
 const CREDIT_TRANSFER_INITIATION: &[ElementDecl] = &[
-    required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
-    repeated_element("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), Tag::Block),
+    required("GrpHdr", Sequence(GROUP_HEADER), ElementTag::GroupHeader),
+    repeated_element("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), ElementTag::Block),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const DIRECT_DEBIT_INITIATION: &[ElementDecl] = &[
-    required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
-    repeated_element("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), Tag::Block),
+    required("GrpHdr", Sequence(GROUP_HEADER), ElementTag::GroupHeader),
+    repeated_element("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), ElementTag::Block),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const GROUP_HEADER: &[ElementDecl] = &[
-    required("MsgId", Text(35), Tag::MessageId),
-    required("CreDtTm", Text(40), Tag::Created),
-    repeated_element("Authstn", Choice(AUTHORISATION), (0, 2), Tag::None),
-    required("NbOfTxs", Text(15), Tag::Count),
-    optional("CtrlSum", Text(20), Tag::Sum),
-    required("InitgPty", Sequence(PARTY), Tag::Initiator),
+    required("MsgId", Text(35), ElementTag::MessageId),
+    required("CreDtTm", Text(40), ElementTag::Created),
+    repeated_element("Authstn", Choice(AUTHORISATION_ELEMENTS), (0, 2), ElementTag::None),
+    required("NbOfTxs", Text(15), ElementTag::Count),
+    optional("CtrlSum", Text(20), ElementTag::Sum),
+    required("InitgPty", Sequence(PARTY_ELEMENTS), ElementTag::Initiator),
     ignored_element("FwdgAgt"),
     optional_since_latest("InitnSrc", Any),
 ];
 
-const AUTHORISATION: &[ElementDecl] =
-    &[required("Cd", Text(4), Tag::None), required("Prtry", Text(128), Tag::Authorisation)];
+const AUTHORISATION_ELEMENTS: &[ElementDecl] =
+    &[required("Cd", Text(4), ElementTag::None), required("Prtry", Text(128), ElementTag::Authorisation)];
 
-const PARTY: &[ElementDecl] = &[
-    optional("Nm", Text(140), Tag::PartyName),
+const PARTY_ELEMENTS: &[ElementDecl] = &[
+    optional("Nm", Text(140), ElementTag::PartyName),
     ignored_element("PstlAdr"),
-    optional("Id", Choice(PARTY_ID), Tag::None),
-    optional("CtryOfRes", Text(2), Tag::None),
+    optional("Id", Choice(PARTY_ID), ElementTag::None),
+    optional("CtryOfRes", Text(2), ElementTag::None),
     ignored_element("CtctDtls"),
 ];
 
-const PARTY_ID: &[ElementDecl] =
-    &[required("OrgId", Sequence(ORGANISATION_ID), Tag::None), required("PrvtId", Any, Tag::None)];
+const PARTY_ID: &[ElementDecl] = &[
+    required("OrgId", Sequence(ORGANISATION_ID), ElementTag::None),
+    required("PrvtId", Any, ElementTag::None),
+];
 
 const ORGANISATION_ID: &[ElementDecl] = &[
-    first_version_only(optional("BICOrBEI", Text(11), Tag::PartyId)),
-    since_second_version(optional("AnyBIC", Text(11), Tag::PartyId)),
-    since_second_version(optional("LEI", Text(20), Tag::PartyId)),
-    repeated_element("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), Tag::None),
+    first_version_only(optional("BICOrBEI", Text(11), ElementTag::PartyId)),
+    since_second_version(optional("AnyBIC", Text(11), ElementTag::PartyId)),
+    since_second_version(optional("LEI", Text(20), ElementTag::PartyId)),
+    repeated_element("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), ElementTag::None),
 ];
 
 const OTHER_PARTY_ID: &[ElementDecl] = &[
-    required("Id", Text(35), Tag::PartyId),
+    required("Id", Text(35), ElementTag::PartyId),
     ignored_element("SchmeNm"),
-    optional("Issr", Text(35), Tag::None),
+    optional("Issr", Text(35), ElementTag::None),
 ];
 
 const TRANSFER_BLOCK: &[ElementDecl] = &[
-    required("PmtInfId", Text(35), Tag::BlockId),
-    required("PmtMtd", Text(3), Tag::Method),
+    required("PmtInfId", Text(35), ElementTag::BlockId),
+    required("PmtMtd", Text(3), ElementTag::Method),
     optional_since_latest("ReqdAdvcTp", Any),
-    optional("BtchBookg", Text(5), Tag::None),
-    optional("NbOfTxs", Text(15), Tag::Count),
-    optional("CtrlSum", Text(20), Tag::Sum),
-    optional("PmtTpInf", Sequence(TRANSFER_TYPE), Tag::None),
-    first_version_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), Tag::OnDay)),
-    since_second_version(required("ReqdExctnDt", Choice(DAY_OR_INSTANT), Tag::None)),
-    optional("PoolgAdjstmntDt", Text(DATE_CHARS_MAX), Tag::None),
-    required("Dbtr", Any, Tag::Debtor),
-    required("DbtrAcct", Sequence(ACCOUNT), Tag::DebtorAccount),
-    required("DbtrAgt", Any, Tag::None),
-    optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    since_second_version(optional("InstrForDbtrAgt", Text(140), Tag::None)),
-    optional("UltmtDbtr", Any, Tag::UltimateDebtor),
-    optional("ChrgBr", Text(4), Tag::None),
-    optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    optional("BtchBookg", Text(5), ElementTag::None),
+    optional("NbOfTxs", Text(15), ElementTag::Count),
+    optional("CtrlSum", Text(20), ElementTag::Sum),
+    optional("PmtTpInf", Sequence(TRANSFER_TYPE), ElementTag::None),
+    first_version_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), ElementTag::OnDay)),
+    since_second_version(required("ReqdExctnDt", Choice(DAY_OR_INSTANT), ElementTag::None)),
+    optional("PoolgAdjstmntDt", Text(DATE_CHARS_MAX), ElementTag::None),
+    required("Dbtr", Any, ElementTag::Debtor),
+    required("DbtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::DebtorAccount),
+    required("DbtrAgt", Any, ElementTag::None),
+    optional("DbtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    since_second_version(optional("InstrForDbtrAgt", Text(140), ElementTag::None)),
+    optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
+    optional("ChrgBr", Text(4), ElementTag::None),
+    optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
     ignored_element("ChrgsAcctAgt"),
-    repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), (1, UNBOUNDED), Tag::Item),
+    repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
 ];
 
 const DEBIT_BLOCK: &[ElementDecl] = &[
-    required("PmtInfId", Text(35), Tag::BlockId),
-    required("PmtMtd", Text(2), Tag::Method),
+    required("PmtInfId", Text(35), ElementTag::BlockId),
+    required("PmtMtd", Text(2), ElementTag::Method),
     optional_since_latest("ReqdAdvcTp", Any),
-    optional("BtchBookg", Text(5), Tag::None),
-    optional("NbOfTxs", Text(15), Tag::Count),
-    optional("CtrlSum", Text(20), Tag::Sum),
-    optional("PmtTpInf", Sequence(DEBIT_TYPE), Tag::None),
-    required("ReqdColltnDt", Text(DATE_CHARS_MAX), Tag::OnDay),
-    required("Cdtr", Any, Tag::Creditor),
-    required("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
-    required("CdtrAgt", Any, Tag::None),
-    optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    optional("UltmtCdtr", Any, Tag::UltimateCreditor),
-    optional("ChrgBr", Text(4), Tag::None),
-    optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
+    optional("BtchBookg", Text(5), ElementTag::None),
+    optional("NbOfTxs", Text(15), ElementTag::Count),
+    optional("CtrlSum", Text(20), ElementTag::Sum),
+    optional("PmtTpInf", Sequence(DEBIT_TYPE), ElementTag::None),
+    required("ReqdColltnDt", Text(DATE_CHARS_MAX), ElementTag::OnDay),
+    required("Cdtr", Any, ElementTag::Creditor),
+    required("CdtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::CreditorAccount),
+    required("CdtrAgt", Any, ElementTag::None),
+    optional("CdtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
+    optional("ChrgBr", Text(4), ElementTag::None),
+    optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
     ignored_element("ChrgsAcctAgt"),
-    optional("CdtrSchmeId", Any, Tag::CreditorScheme),
-    repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), (1, UNBOUNDED), Tag::Item),
+    optional("CdtrSchmeId", Any, ElementTag::CreditorScheme),
+    repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
 ];
 
-const DAY_OR_INSTANT: &[ElementDecl] =
-    &[required("Dt", Text(DATE_CHARS_MAX), Tag::OnDay), required("DtTm", Text(40), Tag::OnInstant)];
+const DAY_OR_INSTANT: &[ElementDecl] = &[
+    required("Dt", Text(DATE_CHARS_MAX), ElementTag::OnDay),
+    required("DtTm", Text(40), ElementTag::OnInstant),
+];
 
 const TRANSFER_TYPE: &[ElementDecl] = &[
-    optional("InstrPrty", Text(4), Tag::None),
+    optional("InstrPrty", Text(4), ElementTag::None),
     first_version_only(ignored_element("SvcLvl")),
     since_second_version(ignored_repeated_element("SvcLvl", UNBOUNDED)),
-    optional("LclInstrm", Choice(LONG_CODE), Tag::LocalInstrument),
-    optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
+    optional("LclInstrm", Choice(LONG_CODE), ElementTag::LocalInstrument),
+    optional("CtgyPurp", Choice(SHORT_CODE), ElementTag::CategoryPurpose),
 ];
 
 const DEBIT_TYPE: &[ElementDecl] = &[
-    optional("InstrPrty", Text(4), Tag::None),
+    optional("InstrPrty", Text(4), ElementTag::None),
     first_version_only(ignored_element("SvcLvl")),
     since_second_version(ignored_repeated_element("SvcLvl", UNBOUNDED)),
-    optional("LclInstrm", Choice(LONG_CODE), Tag::LocalInstrument),
-    optional("SeqTp", Text(4), Tag::None),
-    optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
+    optional("LclInstrm", Choice(LONG_CODE), ElementTag::LocalInstrument),
+    optional("SeqTp", Text(4), ElementTag::None),
+    optional("CtgyPurp", Choice(SHORT_CODE), ElementTag::CategoryPurpose),
 ];
 
 const SHORT_CODE: &[ElementDecl] =
-    &[required("Cd", Text(4), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
+    &[required("Cd", Text(4), ElementTag::Code), required("Prtry", Text(35), ElementTag::Proprietary)];
 
 const LONG_CODE: &[ElementDecl] =
-    &[required("Cd", Text(35), Tag::Code), required("Prtry", Text(35), Tag::Proprietary)];
+    &[required("Cd", Text(35), ElementTag::Code), required("Prtry", Text(35), ElementTag::Proprietary)];
 
-const ACCOUNT: &[ElementDecl] = &[
-    ElementDecl { is_optional_in_latest: true, ..required("Id", Choice(ACCOUNT_ID), Tag::None) },
+const ACCOUNT_ELEMENTS: &[ElementDecl] = &[
+    ElementDecl { is_optional_in_latest: true, ..required("Id", Choice(ACCOUNT_ID), ElementTag::None) },
     ignored_element("Tp"),
-    optional("Ccy", Text(3), Tag::None),
-    optional("Nm", Text(70), Tag::None),
+    optional("Ccy", Text(3), ElementTag::None),
+    optional("Nm", Text(70), ElementTag::None),
     since_second_version(ignored_element("Prxy")),
 ];
 
-const ACCOUNT_ID: &[ElementDecl] =
-    &[required("IBAN", Text(34), Tag::Iban), required("Othr", Sequence(OTHER_ACCOUNT_ID), Tag::None)];
+const ACCOUNT_ID: &[ElementDecl] = &[
+    required("IBAN", Text(34), ElementTag::Iban),
+    required("Othr", Sequence(OTHER_ACCOUNT_ID), ElementTag::None),
+];
 
 const OTHER_ACCOUNT_ID: &[ElementDecl] = &[
-    required("Id", Text(34), Tag::AccountOther),
+    required("Id", Text(34), ElementTag::AccountOther),
     ignored_element("SchmeNm"),
-    optional("Issr", Text(35), Tag::None),
+    optional("Issr", Text(35), ElementTag::None),
 ];
 
 const PAYMENT_ID: &[ElementDecl] = &[
-    optional("InstrId", Text(35), Tag::InstructionId),
-    required("EndToEndId", Text(35), Tag::EndToEndId),
-    since_second_version(optional("UETR", Text(36), Tag::None)),
+    optional("InstrId", Text(35), ElementTag::InstructionId),
+    required("EndToEndId", Text(35), ElementTag::EndToEndId),
+    since_second_version(optional("UETR", Text(36), ElementTag::None)),
 ];
 
 const CREDIT_TRANSFER_TRANSACTION: &[ElementDecl] = &[
-    required("PmtId", Sequence(PAYMENT_ID), Tag::None),
-    optional("PmtTpInf", Sequence(TRANSFER_TYPE), Tag::None),
-    required("Amt", Choice(AMOUNT), Tag::None),
+    required("PmtId", Sequence(PAYMENT_ID), ElementTag::None),
+    optional("PmtTpInf", Sequence(TRANSFER_TYPE), ElementTag::None),
+    required("Amt", Choice(AMOUNT_ELEMENTS), ElementTag::None),
     ignored_element("XchgRateInf"),
-    optional("ChrgBr", Text(4), Tag::None),
+    optional("ChrgBr", Text(4), ElementTag::None),
     optional_since_latest("MndtRltdInf", Any),
     ignored_element("ChqInstr"),
-    optional("UltmtDbtr", Any, Tag::UltimateDebtor),
+    optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
     ignored_element("IntrmyAgt1"),
-    optional("IntrmyAgt1Acct", Sequence(ACCOUNT), Tag::OtherAccount),
+    optional("IntrmyAgt1Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
     ignored_element("IntrmyAgt2"),
-    optional("IntrmyAgt2Acct", Sequence(ACCOUNT), Tag::OtherAccount),
+    optional("IntrmyAgt2Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
     ignored_element("IntrmyAgt3"),
-    optional("IntrmyAgt3Acct", Sequence(ACCOUNT), Tag::OtherAccount),
+    optional("IntrmyAgt3Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
     ignored_element("CdtrAgt"),
-    optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    optional("Cdtr", Any, Tag::Creditor),
-    optional("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
-    optional("UltmtCdtr", Any, Tag::UltimateCreditor),
+    optional("CdtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("Cdtr", Any, ElementTag::Creditor),
+    optional("CdtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::CreditorAccount),
+    optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
     ignored_repeated_element("InstrForCdtrAgt", UNBOUNDED),
     ignored_element("InstrForDbtrAgt"),
-    optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
+    optional("Purp", Choice(SHORT_CODE), ElementTag::Purpose),
     ignored_repeated_element("RgltryRptg", 10),
     ignored_element("Tax"),
     ignored_repeated_element("RltdRmtInf", 10),
-    optional("RmtInf", Sequence(REMITTANCE), Tag::None),
+    optional("RmtInf", Sequence(REMITTANCE_ELEMENTS), ElementTag::None),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
-const AMOUNT: &[ElementDecl] = &[
-    required("InstdAmt", Text(20), Tag::Amount),
-    required("EqvtAmt", Sequence(EQUIVALENT_AMOUNT), Tag::EquivalentAmount),
+const AMOUNT_ELEMENTS: &[ElementDecl] = &[
+    required("InstdAmt", Text(20), ElementTag::Amount),
+    required("EqvtAmt", Sequence(EQUIVALENT_AMOUNT), ElementTag::EquivalentAmount),
 ];
 
 const EQUIVALENT_AMOUNT: &[ElementDecl] =
-    &[required("Amt", Text(20), Tag::Amount), required("CcyOfTrf", Text(3), Tag::None)];
+    &[required("Amt", Text(20), ElementTag::Amount), required("CcyOfTrf", Text(3), ElementTag::None)];
 
 const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
-    required("PmtId", Sequence(PAYMENT_ID), Tag::None),
-    optional("PmtTpInf", Sequence(DEBIT_TYPE), Tag::None),
-    required("InstdAmt", Text(20), Tag::Amount),
-    optional("ChrgBr", Text(4), Tag::None),
-    optional("DrctDbtTx", Any, Tag::DirectDebit),
-    optional("UltmtCdtr", Any, Tag::UltimateCreditor),
-    required("DbtrAgt", Any, Tag::None),
-    optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    required("Dbtr", Any, Tag::Debtor),
-    required("DbtrAcct", Sequence(ACCOUNT), Tag::DebtorAccount),
-    optional("UltmtDbtr", Any, Tag::UltimateDebtor),
-    optional("InstrForCdtrAgt", Text(140), Tag::None),
-    optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
+    required("PmtId", Sequence(PAYMENT_ID), ElementTag::None),
+    optional("PmtTpInf", Sequence(DEBIT_TYPE), ElementTag::None),
+    required("InstdAmt", Text(20), ElementTag::Amount),
+    optional("ChrgBr", Text(4), ElementTag::None),
+    optional("DrctDbtTx", Any, ElementTag::DirectDebit),
+    optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
+    required("DbtrAgt", Any, ElementTag::None),
+    optional("DbtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    required("Dbtr", Any, ElementTag::Debtor),
+    required("DbtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::DebtorAccount),
+    optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
+    optional("InstrForCdtrAgt", Text(140), ElementTag::None),
+    optional("Purp", Choice(SHORT_CODE), ElementTag::Purpose),
     ignored_repeated_element("RgltryRptg", 10),
     ignored_element("Tax"),
     ignored_repeated_element("RltdRmtInf", 10),
-    optional("RmtInf", Sequence(REMITTANCE), Tag::None),
+    optional("RmtInf", Sequence(REMITTANCE_ELEMENTS), ElementTag::None),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
-const REMITTANCE: &[ElementDecl] = &[
-    repeated_element("Ustrd", Text(140), (0, UNBOUNDED), Tag::Unstructured),
-    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE), (0, UNBOUNDED), Tag::None),
+const REMITTANCE_ELEMENTS: &[ElementDecl] = &[
+    repeated_element("Ustrd", Text(140), (0, UNBOUNDED), ElementTag::Unstructured),
+    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE), (0, UNBOUNDED), ElementTag::None),
 ];
 
 const STRUCTURED_REMITTANCE: &[ElementDecl] = &[
     ignored_repeated_element("RfrdDocInf", UNBOUNDED),
     ignored_element("RfrdDocAmt"),
-    optional("CdtrRefInf", Sequence(CREDITOR_REFERENCE), Tag::None),
+    optional("CdtrRefInf", Sequence(CREDITOR_REFERENCE), ElementTag::None),
     ignored_element("Invcr"),
     ignored_element("Invcee"),
     since_second_version(ignored_element("TaxRmt")),
     since_second_version(ignored_element("GrnshmtRmt")),
-    repeated_element("AddtlRmtInf", Text(140), (0, 3), Tag::Remittance),
+    repeated_element("AddtlRmtInf", Text(140), (0, 3), ElementTag::Remittance),
 ];
 
 const CREDITOR_REFERENCE: &[ElementDecl] =
-    &[ignored_element("Tp"), optional("Ref", Text(35), Tag::Reference)];
+    &[ignored_element("Tp"), optional("Ref", Text(35), ElementTag::Reference)];
 
 /// The parser's position within an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ElementLevel {
     pub(super) content: ContentModel,
-    pub(super) tag: Tag,
+    pub(super) tag: ElementTag,
     /// The index of the next expected child.
     next: usize,
     /// The number of occurrences of that child so far, capped at one for unbounded children.
@@ -409,7 +415,7 @@ pub(super) struct ElementLevel {
 }
 
 impl ElementLevel {
-    pub(super) fn new(content: ContentModel, tag: Tag) -> Self {
+    pub(super) fn new(content: ContentModel, tag: ElementTag) -> Self {
         Self { content, tag, next: 0, count: 0 }
     }
 
@@ -417,7 +423,7 @@ impl ElementLevel {
     /// count.
     pub(super) fn open(&mut self, name: &str, version: SchemaVersion) -> Result<ElementDecl, String> {
         let (parts, is_choice) = match self.content {
-            Any => return Ok(required("", Any, Tag::None)),
+            Any => return Ok(required("", Any, ElementTag::None)),
             Text(_) => return Err(format!("<{}> must not stand here", crate::values::excerpt(name))),
             Sequence(parts) => (parts, false),
             Choice(parts) => (parts, true),

@@ -30,7 +30,7 @@ impl<W: Write> XmlWriter<W> {
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
     pub fn open(&mut self, name: &'static str) -> io::Result<()> {
-        self.indent()?;
+        self.write_indent()?;
         self.open.push(name);
         writeln!(self.out, "<{name}>")
     }
@@ -41,7 +41,7 @@ impl<W: Write> XmlWriter<W> {
     /// Same as [`XmlWriter::start_message`].
     pub fn close(&mut self) -> io::Result<()> {
         let name = self.open.pop().unwrap_or_default();
-        self.indent()?;
+        self.write_indent()?;
         writeln!(self.out, "</{name}>")
     }
 
@@ -49,8 +49,8 @@ impl<W: Write> XmlWriter<W> {
     ///
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
-    pub fn text(&mut self, name: &str, text: &str) -> io::Result<()> {
-        self.indent()?;
+    pub fn write_text_element(&mut self, name: &str, text: &str) -> io::Result<()> {
+        self.write_indent()?;
         write!(self.out, "<{name}>")?;
         write_escaped(&mut self.out, text)?;
         writeln!(self.out, "</{name}>")
@@ -61,15 +61,15 @@ impl<W: Write> XmlWriter<W> {
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
     pub fn optional_text(&mut self, name: &str, text: &str) -> io::Result<()> {
-        if text.is_empty() { Ok(()) } else { self.text(name, text) }
+        if text.is_empty() { Ok(()) } else { self.write_text_element(name, text) }
     }
 
     /// Writes an amount with its currency.
     ///
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
-    pub fn amount(&mut self, name: &str, minor: u128, ledger: u32) -> io::Result<()> {
-        self.indent()?;
+    pub fn write_amount_element(&mut self, name: &str, minor: u128, ledger: u32) -> io::Result<()> {
+        self.write_indent()?;
         let (code, money) =
             (crate::values::currency_code(ledger), crate::values::format_money(minor, ledger));
         writeln!(self.out, "<{name} Ccy=\"{code}\">{money}</{name}>")
@@ -80,7 +80,7 @@ impl<W: Write> XmlWriter<W> {
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
     pub fn raw_amount(&mut self, name: &str, sum: crate::item::ControlSum, ledger: u32) -> io::Result<()> {
-        self.indent()?;
+        self.write_indent()?;
         writeln!(self.out, "<{name} Ccy=\"{}\">{sum}</{name}>", crate::values::currency_code(ledger))
     }
 
@@ -93,7 +93,7 @@ impl<W: Write> XmlWriter<W> {
         for name in ancestors {
             self.open(name)?;
         }
-        self.text(last, text)?;
+        self.write_text_element(last, text)?;
         for _ in ancestors {
             self.close()?;
         }
@@ -104,7 +104,7 @@ impl<W: Write> XmlWriter<W> {
     ///
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
-    pub fn end(mut self) -> io::Result<W> {
+    pub fn finish(mut self) -> io::Result<W> {
         while !self.open.is_empty() {
             self.close()?;
         }
@@ -113,7 +113,7 @@ impl<W: Write> XmlWriter<W> {
         Ok(self.out)
     }
 
-    fn indent(&mut self) -> io::Result<()> {
+    fn write_indent(&mut self) -> io::Result<()> {
         const BLANKS: &str = "                                ";
         let width = (self.open.len() + 1).min(BLANKS.len());
         self.out.write_all(&BLANKS.as_bytes()[..width])

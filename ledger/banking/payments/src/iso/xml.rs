@@ -24,7 +24,7 @@ const ATTRIBUTES_MAX: usize = 16;
 
 /// The next token in the document.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Token {
+pub enum XmlToken {
     /// A start tag. See [`XmlReader::name`] and [`XmlReader::attribute`].
     Open,
     /// An end tag. If the element has no children, [`XmlReader::text`] returns its content.
@@ -50,9 +50,9 @@ pub struct XmlReader<R> {
 }
 
 /// A document fragment, prefixed with the start tags that are open where it begins.
-pub(crate) type Fragment<R> = Chain<Cursor<Vec<u8>>, R>;
+pub(crate) type XmlFragment<R> = Chain<Cursor<Vec<u8>>, R>;
 
-impl<R: Read> XmlReader<Fragment<R>> {
+impl<R: Read> XmlReader<XmlFragment<R>> {
     /// Resumes reading at byte `offset` of a document, inside the given elements.
     pub(crate) fn resume_at(names: &[String], file: R, offset: u64) -> Result<Self, FileError> {
         let tags = names.iter().fold(String::new(), |tags, name| tags + "<" + name + ">");
@@ -96,7 +96,7 @@ impl<R: Read> XmlReader<R> {
     }
 
     /// Returns the current byte offset.
-    pub fn position(&self) -> u64 {
+    pub fn byte_offset(&self) -> u64 {
         self.base.wrapping_add(self.reader.buffer_position())
     }
 
@@ -116,7 +116,7 @@ impl<R: Read> XmlReader<R> {
     }
 
     pub(crate) fn format_error(&self, message: impl Into<LocalizableMessage>) -> FileError {
-        FileError::malformed(format!("byte {}", self.position()), message)
+        FileError::malformed(format!("byte {}", self.byte_offset()), message)
     }
 
     /// Advances to the next tag.
@@ -127,7 +127,7 @@ impl<R: Read> XmlReader<R> {
         clippy::should_implement_trait,
         reason = "an unreadable document ends with an error, not with None"
     )]
-    pub fn next(&mut self) -> Result<Token, FileError> {
+    pub fn next(&mut self) -> Result<XmlToken, FileError> {
         self.text.clear();
         loop {
             self.buffer.clear();
@@ -145,7 +145,7 @@ impl<R: Read> XmlReader<R> {
                         is_first: !std::mem::replace(&mut self.is_started, true),
                     };
                     state
-                        .handle(event)
+                        .handle_event(event)
                         .map_err(|message| FileError::malformed(format!("byte {position}"), message))
                 }
                 Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
@@ -171,15 +171,15 @@ struct EventState<'a> {
 }
 
 impl EventState<'_> {
-    fn handle(&mut self, event: Event<'_>) -> Result<Option<Token>, String> {
+    fn handle_event(&mut self, event: Event<'_>) -> Result<Option<XmlToken>, String> {
         match event {
             Event::Start(start) => {
                 self.open(&start)?;
-                return Ok(Some(Token::Open));
+                return Ok(Some(XmlToken::Open));
             }
             Event::End(_) => {
                 *self.depth -= 1;
-                return Ok(Some(Token::Close));
+                return Ok(Some(XmlToken::Close));
             }
             Event::Text(text) => self.push(&text.xml10_content())?,
             Event::CData(text) => self.push(&text.xml10_content())?,
@@ -206,7 +206,7 @@ impl EventState<'_> {
                 if *self.depth > 0 {
                     return Err("the file is truncated: it ends in the middle of an element".into());
                 }
-                return Ok(Some(Token::End));
+                return Ok(Some(XmlToken::End));
             }
         }
         Ok(None)

@@ -1,10 +1,10 @@
 //! Finds the payments of earlier files that are not stored locally, by querying the ledger for their ids.
 
-use super::{DuplicateMatch, FileOverlap, ItemReader, MatchConfidence, confidence};
+use super::{DuplicateMatch, FileOverlap, ItemReader, MatchConfidence, match_confidence};
 use crate::file_store::FileInspection;
 use crate::ids::FileIds;
-use crate::item::{Item, ItemOperation};
-use crate::item_hash::hash;
+use crate::item::{ItemOperation, PaymentItem};
+use crate::item_hash::hash_id;
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
 use fen_book::payment_files::{BatchEntry, BatchFile};
@@ -20,12 +20,12 @@ pub(super) fn find_in_remote_files(
     mut items: ItemReader<'_>,
     (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
 ) -> Result<Vec<DuplicateMatch>, RunError> {
-    let is_new = |(position, _): &(u64, Item)| {
+    let is_new = |(position, _): &(u64, PaymentItem)| {
         found.binary_search_by_key(position, |duplicate| duplicate.position).is_err()
     };
     let mut remote_matches = Vec::new();
     loop {
-        let mut batch = items.take(LOOKUP_BATCH_SIZE)?;
+        let mut batch = items.read_items(LOOKUP_BATCH_SIZE)?;
         if batch.is_empty() {
             return Ok(remote_matches);
         }
@@ -38,7 +38,7 @@ pub(super) fn find_in_remote_files(
             };
             let before = remote_matches.len();
             for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
-                overlap.record(
+                overlap.record_match(
                     confidence,
                     DuplicateMatch { file: *file_index, ..duplicate },
                     &mut remote_matches,
@@ -52,7 +52,7 @@ pub(super) fn find_in_remote_files(
 }
 
 /// Returns an item's date: its own, or else the date on which its file was accepted.
-fn day(item: &Item, file: &BatchFile) -> i32 {
+fn item_day_number(item: &PaymentItem, file: &BatchFile) -> i32 {
     item.on.map_or(file.first_on.get(), fen_terms::Day::number)
 }
 
@@ -61,23 +61,23 @@ fn find_in_ledger(
     ledger: &dyn PaymentLedger,
     entry: &BatchEntry,
     inspected: &FileInspection,
-    items: &[(u64, Item)],
+    items: &[(u64, PaymentItem)],
 ) -> Result<Vec<(MatchConfidence, DuplicateMatch)>, RunError> {
     let last = entry.next_on.max(entry.file.first_on).get();
     // The ledger does not record the date specified by an item of the earlier file, but none is later than
     // that file's last date.
-    let confidence = |item: &Item, has_same_amount| {
-        let on = day(item, &inspected.file).max(last);
-        confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
+    let confidence = |item: &PaymentItem, has_same_amount| {
+        let on = item_day_number(item, &inspected.file).max(last);
+        match_confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
     };
-    let mut candidates: Vec<&(u64, Item)> =
+    let mut candidates: Vec<&(u64, PaymentItem)> =
         items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();
     let (file_ids, mut found) = (FileIds::from_key(entry.file.key), Vec::new());
     // Among items that share an id, the first uses the plain id and the others add a discriminator.
     for is_first in [true, false] {
-        let id = |(position, item): &&(u64, Item)| {
+        let id = |(position, item): &&(u64, PaymentItem)| {
             let discriminator = item.disambiguator.clone().filter(|_| !is_first);
-            file_ids.item_id(&Item { disambiguator: discriminator, ..item.clone() }, *position)
+            file_ids.item_id(&PaymentItem { disambiguator: discriminator, ..item.clone() }, *position)
         };
         if candidates.is_empty() {
             break;
@@ -88,8 +88,9 @@ fn find_in_ledger(
             let (position, item) = candidate;
             let Some(transfer) = transfer else {
                 // The first item with this id may have been rejected or omitted.
-                let is_shared =
-                    item.id_in_file().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
+                let is_shared = item
+                    .id_in_file()
+                    .is_some_and(|name| inspected.checked.shared_ids.contains(&hash_id(name)));
                 others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };

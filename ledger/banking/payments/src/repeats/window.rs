@@ -1,9 +1,9 @@
 //! Compares a window of the new file's items with the payment index of a file that is stored locally.
 
-use super::{DuplicateMatch, ItemReader, MatchConfidence, confidence};
+use super::{DuplicateMatch, ItemReader, MatchConfidence, match_confidence};
 use crate::file_store::FileStore;
 use crate::item_outcomes::OutcomeFile;
-use crate::outcome::{IsoStatus, Outcome};
+use crate::outcome::{IsoStatus, ItemOutcome};
 use crate::payment_index::{HashFilter, ITEMS_PER_RUN as WINDOW, IndexedPayment};
 use crate::run::RunError;
 use fen_book::payment_files::{BatchEntry, BatchFile};
@@ -20,12 +20,12 @@ const DATE_CANDIDATES_MAX: usize = 1_024;
 struct FreeSlots(Vec<usize>);
 
 impl FreeSlots {
-    fn all(count: usize) -> Self {
+    fn all_free(count: usize) -> Self {
         Self((0..=count).collect())
     }
 
     /// Returns the first free slot at or after `from`, or the number of slots if there is none.
-    fn first(&mut self, from: usize) -> usize {
+    fn first_free_from(&mut self, from: usize) -> usize {
         let mut slot = from.min(self.0.len() - 1);
         while self.0[slot] != slot {
             let next = self.0[slot];
@@ -36,7 +36,7 @@ impl FreeSlots {
         slot
     }
 
-    fn take(&mut self, slot: usize) {
+    fn mark_taken(&mut self, slot: usize) {
         self.0[slot] = slot + 1;
     }
 }
@@ -57,11 +57,11 @@ impl ItemMatchWindow {
         while payments.len() < WINDOW
             && let Some((position, item)) = items.next()?
         {
-            payments.push(IndexedPayment::of(&item, position, items.source.format()));
+            payments.push(IndexedPayment::from_item(&item, position, items.source.format()));
         }
         payments.sort_unstable();
-        let free = FreeSlots::all(payments.len());
-        let filter = HashFilter::of(payments.iter().map(|payment| payment.hash));
+        let free = FreeSlots::all_free(payments.len());
+        let filter = HashFilter::from_hashes(payments.iter().map(|payment| payment.hash));
         Ok(Self { payments, free, first_on: file.first_on.get(), filter })
     }
 
@@ -73,7 +73,7 @@ impl ItemMatchWindow {
         entry: &BatchEntry,
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
-        let Ok(mut runs) = file_dir.index(entry) else { return Ok(false) };
+        let Ok(mut runs) = file_dir.open_or_build_index(entry) else { return Ok(false) };
         let mut outcomes: Option<OutcomeFile> = None;
         // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
         let (mut free, mut others) = (self.free.clone(), Vec::new());
@@ -133,16 +133,16 @@ impl ItemMatchWindow {
         if !has_same_amount && count > SHARED_ID_MAX {
             return None;
         }
-        let (mut slot, mut likely) = (free.first(from), None);
+        let (mut slot, mut likely) = (free.first_free_from(from), None);
         for _ in 0..DATE_CANDIDATES_MAX {
             let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
             let days = ((payment.on, self.first_on), (previous.on, entry.file.first_on.get()));
-            match confidence(days, payment.amount == previous.amount) {
+            match match_confidence(days, payment.amount == previous.amount) {
                 Some(MatchConfidence::Certain) => return Some((MatchConfidence::Certain, slot)),
                 Some(confidence) => likely = likely.or(Some((confidence, slot))),
                 None => {}
             }
-            slot = free.first(slot + 1);
+            slot = free.first_free_from(slot + 1);
         }
         likely
     }
@@ -158,7 +158,7 @@ impl ItemMatchWindow {
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
         if outcomes.is_none() {
-            *outcomes = file_dir.outcomes(entry)?;
+            *outcomes = file_dir.open_local_outcomes(entry)?;
         }
         let Some(outcomes) = outcomes else { return Ok(false) };
         let (payment, outcome) = (&self.payments[slot], outcomes.get(previous.position.into())?);
@@ -171,9 +171,9 @@ impl ItemMatchWindow {
             earlier_amount: if outcome.moved > 0 { outcome.moved } else { previous.amount.into() },
             has_explicit_id: payment.has_id,
         };
-        free.take(slot);
+        free.mark_taken(slot);
         if confidence == MatchConfidence::Certain {
-            self.free.take(slot);
+            self.free.mark_taken(slot);
         }
         found(confidence, duplicate);
         Ok(true)
@@ -182,7 +182,7 @@ impl ItemMatchWindow {
 
 /// Returns `Some(true)` if an earlier file has paid an item, `Some(false)` if it will, and `None` if it never
 /// will.
-fn payment_state(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
+fn payment_state(entry: &BatchEntry, outcome: &ItemOutcome) -> Option<bool> {
     match outcome.status.iso_status() {
         IsoStatus::Settled | IsoStatus::Changed => Some(true),
         IsoStatus::Rejected => None,
@@ -197,12 +197,12 @@ mod tests {
 
     #[test]
     fn slot_is_taken_only_once() {
-        let mut free = FreeSlots::all(4);
+        let mut free = FreeSlots::all_free(4);
         for slot in [1, 2, 0] {
-            free.take(slot);
+            free.mark_taken(slot);
         }
-        assert_eq!([0, 1, 3, 4].map(|from| free.first(from)), [3, 3, 3, 4]);
-        free.take(3);
-        assert_eq!(free.first(0), 4);
+        assert_eq!([0, 1, 3, 4].map(|from| free.first_free_from(from)), [3, 3, 3, 4]);
+        free.mark_taken(3);
+        assert_eq!(free.first_free_from(0), 4);
     }
 }

@@ -22,22 +22,22 @@ pub(super) fn write_statement_entry<W: Write>(
     let id = format_id(transfer.id.get());
     let direction = if is_credit { "CRDT" } else { "DBIT" };
     writer.open("Ntry")?;
-    writer.text("NtryRef", &line.number.to_string())?;
-    writer.amount("Amt", amount, ledger)?;
-    writer.text("CdtDbtInd", direction)?;
+    writer.write_text_element("NtryRef", &line.number.to_string())?;
+    writer.write_amount_element("Amt", amount, ledger)?;
+    writer.write_text_element("CdtDbtInd", direction)?;
     if loan_posting(transfer) == Some("reversed") || ids::is_reversal(transfer) {
-        writer.text("RvslInd", "true")?;
+        writer.write_text_element("RvslInd", "true")?;
     }
     writer.write_nested_text(&["Sts", "Cd"], "BOOK")?;
-    writer.write_nested_text(&["BookgDt", "Dt"], &day(line.booked_on))?;
-    writer.write_nested_text(&["ValDt", "Dt"], &day(line.value_on))?;
-    writer.text("AcctSvcrRef", &id)?;
+    writer.write_nested_text(&["BookgDt", "Dt"], &format_business_date(line.booked_on))?;
+    writer.write_nested_text(&["ValDt", "Dt"], &format_business_date(line.value_on))?;
+    writer.write_text_element("AcctSvcrRef", &id)?;
     writer.write_nested_text(&["BkTxCd", "Prtry", "Cd"], &transfer.code.to_string())?;
     writer.open("NtryDtls")?;
     writer.open("TxDtls")?;
     write_references(writer, &id, is_credit, details)?;
-    writer.amount("Amt", amount, ledger)?;
-    writer.text("CdtDbtInd", direction)?;
+    writer.write_amount_element("Amt", amount, ledger)?;
+    writer.write_text_element("CdtDbtInd", direction)?;
     write_counterparty(writer, line, is_credit, details)?;
     if let Some(details) = details {
         write_remittance(writer, details)?;
@@ -61,7 +61,7 @@ fn write_references<W: Write>(
         }
         writer.optional_text("EndToEndId", &details.end_to_end_id)?;
     }
-    writer.text("TxId", id)?;
+    writer.write_text_element("TxId", id)?;
     writer.optional_text("MndtId", details.map_or("", |details| &details.texts.details.mandate_id))?;
     writer.close()
 }
@@ -138,7 +138,7 @@ fn write_remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInf
     }
     writer.open("RmtInf")?;
     for line in &texts.remittance {
-        writer.text("Ustrd", line)?;
+        writer.write_text_element("Ustrd", line)?;
     }
     if !texts.reference.is_empty() {
         writer.write_nested_text(&["Strd", "CdtrRefInf", "Ref"], &texts.reference)?;
@@ -146,6 +146,6 @@ fn write_remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInf
     writer.close()
 }
 
-fn day(date: BusinessDate) -> String {
+fn format_business_date(date: BusinessDate) -> String {
     Day::from_number(date.get()).unwrap_or(Day::MIN).to_string()
 }

@@ -3,8 +3,8 @@
 use super::{ReportElement, ReportError, for_each_with_outcome};
 use crate::file_store::StoredFile;
 use crate::ids::FileIds;
-use crate::item::{AMOUNT_DUE_SENTINEL, Item};
-use crate::outcome::{IsoStatus, Outcome};
+use crate::item::{AMOUNT_DUE_SENTINEL, PaymentItem};
+use crate::outcome::{IsoStatus, ItemOutcome};
 use crate::plan::LOAN_ID_LABEL;
 use crate::reason::Reason;
 use crate::values::{currency_code, format_id, format_money};
@@ -21,7 +21,7 @@ pub enum LineFormat {
     Ndjson,
 }
 
-const HEADER: &str = "position,block,id,act,debit_account,credit_account,loan_id,amount,currency,moved,status,reason,answer,timestamp\n";
+const CSV_HEADER: &str = "position,block,id,act,debit_account,credit_account,loan_id,amount,currency,moved,status,reason,answer,timestamp\n";
 
 /// Writes every item's outcome.
 ///
@@ -34,7 +34,7 @@ pub fn write_item_outcomes(
     format: LineFormat,
 ) -> Result<(), ReportError> {
     if format == LineFormat::Csv {
-        out.write_all(HEADER.as_bytes())?;
+        out.write_all(CSV_HEADER.as_bytes())?;
     }
     let mut block = String::new();
     for_each_with_outcome(stored_file, is_cancelled, |element| {
@@ -58,7 +58,7 @@ pub fn write_item_outcomes(
 }
 
 /// Returns the text for the `result_text` column: the item's validation error, or else the ledger's status.
-fn result_text<'a>(item: &'a Item, outcome: &Outcome) -> &'a str {
+fn result_text<'a>(item: &'a PaymentItem, outcome: &ItemOutcome) -> &'a str {
     match &item.error {
         Some(error) if outcome.is_final() => error.message.as_str(),
         Some(_) | None => outcome.status.name(),
@@ -69,8 +69,8 @@ fn write_csv_row(
     out: &mut impl Write,
     position: u64,
     block: &str,
-    item: &Item,
-    outcome: &Outcome,
+    item: &PaymentItem,
+    outcome: &ItemOutcome,
 ) -> std::io::Result<()> {
     write!(out, "{position},")?;
     write_csv_cell(out, block)?;
@@ -83,7 +83,7 @@ fn write_csv_row(
         format_id(item.debit),
         format_id(item.credit),
         format_id(item.loan_id),
-        amount(item),
+        format_item_amount(item),
         currency_code(item.ledger),
         format_money(outcome.moved, item.ledger),
         outcome.status.iso_status().code(),
@@ -93,7 +93,7 @@ fn write_csv_row(
     writeln!(out, ",{}", outcome.timestamp)
 }
 
-fn amount(item: &Item) -> String {
+fn format_item_amount(item: &PaymentItem) -> String {
     if item.amount == AMOUNT_DUE_SENTINEL { "due".to_owned() } else { format_money(item.amount, item.ledger) }
 }
 
@@ -111,8 +111,8 @@ fn write_ndjson_line(
     out: &mut impl Write,
     position: u64,
     block: &str,
-    item: &Item,
-    outcome: &Outcome,
+    item: &PaymentItem,
+    outcome: &ItemOutcome,
 ) -> std::io::Result<()> {
     let line = json!({
         "position": position,
@@ -122,7 +122,7 @@ fn write_ndjson_line(
         "debit_account": format_id(item.debit),
         "credit_account": format_id(item.credit),
         "loan_id": format_id(item.loan_id),
-        "amount": amount(item),
+        "amount": format_item_amount(item),
         "currency": currency_code(item.ledger),
         "moved": format_money(outcome.moved, item.ledger),
         "status": outcome.status.iso_status().code(),

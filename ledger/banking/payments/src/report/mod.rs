@@ -6,9 +6,9 @@ pub mod statement;
 pub mod status_report;
 
 use crate::file_store::{FileStoreError, StoredFile};
-use crate::item::{FileElement, Item, PaymentBlock};
+use crate::item::{FileElement, PaymentBlock, PaymentItem};
 use crate::item_outcomes::OutcomeFile;
-use crate::outcome::{IsoStatus, Outcome};
+use crate::outcome::{IsoStatus, ItemOutcome};
 use std::io;
 use uuid::Uuid;
 
@@ -45,7 +45,7 @@ pub(crate) enum ReportElement {
     /// The start of a block.
     Block(PaymentBlock),
     /// An item and its outcome.
-    Item(u64, Item, Outcome),
+    Item(u64, PaymentItem, ItemOutcome),
 }
 
 /// Iterates over a file and its outcomes in lockstep.
@@ -64,7 +64,7 @@ pub(crate) fn for_each_with_outcome(
             FileElement::Item(item) => {
                 let mut outcome = spool.get(position)?;
                 if is_cancelled && !outcome.is_final() {
-                    outcome = Outcome::rejected(crate::reason::Reason::Cancelled);
+                    outcome = ItemOutcome::rejected(crate::reason::Reason::Cancelled);
                 }
                 visit(ReportElement::Item(position, item, outcome))?;
                 position += 1;

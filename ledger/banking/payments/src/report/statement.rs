@@ -131,7 +131,7 @@ pub fn write_with_context<E>(
             lookups += 1;
             iban = context
                 .payment_details
-                .for_line(line)
+                .texts_for_line(line)
                 .map(|details| own_account(details, credit))
                 .unwrap_or_default();
         }
@@ -147,19 +147,19 @@ pub fn write_with_context<E>(
     let id = statement_id(request, (from.min(to), to, is_closed), &scanned);
     let mut writer = XmlWriter::start_message(out, request.kind.name(), message)?;
     writer.open("GrpHdr")?;
-    writer.text("MsgId", &message_id(&id, request.created))?;
-    writer.text("CreDtTm", request.created)?;
+    writer.write_text_element("MsgId", &message_id(&id, request.created))?;
+    writer.write_text_element("CreDtTm", request.created)?;
     writer.close()?;
     writer.open(body)?;
-    writer.text("Id", &id)?;
-    writer.text("CreDtTm", request.created)?;
+    writer.write_text_element("Id", &id)?;
+    writer.write_text_element("CreDtTm", request.created)?;
     writer.open("FrToDt")?;
-    writer.text("FrDtTm", &format!("{}T00:00:00", from.min(to)))?;
-    writer.text("ToDtTm", &format!("{to}T23:59:59"))?;
+    writer.write_text_element("FrDtTm", &format!("{}T00:00:00", from.min(to)))?;
+    writer.write_text_element("ToDtTm", &format!("{to}T23:59:59"))?;
     writer.close()?;
     writer.open("Acct")?;
     account_id(&mut writer, account.id, &iban)?;
-    writer.text("Ccy", currency_code(ledger))?;
+    writer.write_text_element("Ccy", currency_code(ledger))?;
     writer.close()?;
     if is_statement {
         write_balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening, ledger)?;
@@ -167,11 +167,11 @@ pub fn write_with_context<E>(
     }
     write_transaction_summary(&mut writer, (credits, debits), ledger)?;
     for_each_entry(pages, scanned.lines, |line, credit, amount| {
-        let details = context.payment_details.for_line(line);
+        let details = context.payment_details.texts_for_line(line);
         write_statement_entry(&mut writer, line, (credit, amount, ledger), details.as_ref())
             .map_err(StatementError::from)
     })?;
-    writer.end()?;
+    writer.finish()?;
     Ok(())
 }
 
@@ -269,8 +269,8 @@ fn write_balance<W: Write>(
     let (credits, debits) = (balances.credits_posted.get(), balances.debits_posted.get());
     writer.open("Bal")?;
     writer.write_nested_text(&["Tp", "CdOrPrtry", "Cd"], kind)?;
-    writer.amount("Amt", credits.abs_diff(debits), ledger)?;
-    writer.text("CdtDbtInd", if credits >= debits { "CRDT" } else { "DBIT" })?;
+    writer.write_amount_element("Amt", credits.abs_diff(debits), ledger)?;
+    writer.write_text_element("CdtDbtInd", if credits >= debits { "CRDT" } else { "DBIT" })?;
     writer.write_nested_text(&["Dt", "Dt"], &date.to_string())?;
     writer.close()
 }
@@ -283,17 +283,17 @@ fn write_transaction_summary<W: Write>(
     let money = |sum| crate::values::format_money(sum, ledger);
     writer.open("TxsSummry")?;
     writer.open("TtlNtries")?;
-    writer.text("NbOfNtries", &(credits.count + debits.count).to_string())?;
-    writer.text("Sum", &money(credits.sum.saturating_add(debits.sum)))?;
+    writer.write_text_element("NbOfNtries", &(credits.count + debits.count).to_string())?;
+    writer.write_text_element("Sum", &money(credits.sum.saturating_add(debits.sum)))?;
     writer.open("TtlNetNtry")?;
-    writer.text("Amt", &money(credits.sum.abs_diff(debits.sum)))?;
-    writer.text("CdtDbtInd", if credits.sum >= debits.sum { "CRDT" } else { "DBIT" })?;
+    writer.write_text_element("Amt", &money(credits.sum.abs_diff(debits.sum)))?;
+    writer.write_text_element("CdtDbtInd", if credits.sum >= debits.sum { "CRDT" } else { "DBIT" })?;
     writer.close()?;
     writer.close()?;
     for (name, side) in [("TtlCdtNtries", credits), ("TtlDbtNtries", debits)] {
         writer.open(name)?;
-        writer.text("NbOfNtries", &side.count.to_string())?;
-        writer.text("Sum", &money(side.sum))?;
+        writer.write_text_element("NbOfNtries", &side.count.to_string())?;
+        writer.write_text_element("Sum", &money(side.sum))?;
         writer.close()?;
     }
     writer.close()

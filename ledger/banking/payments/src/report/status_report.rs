@@ -8,8 +8,8 @@
 use super::{ReportElement, ReportError, StatusTally, for_each_with_outcome, group_status, message_id};
 use crate::file_store::StoredFile;
 use crate::iso::writer::XmlWriter;
-use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileHeader, Item, ItemOperation};
-use crate::outcome::{IsoStatus, ItemStatus, Outcome};
+use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileHeader, ItemOperation, PaymentItem};
+use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use crate::reason::{FileError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::values::{currency_code, format_id, format_money};
@@ -47,18 +47,21 @@ pub fn write_rejection(
         created,
     )?;
     writer.open("OrgnlGrpInfAndSts")?;
-    writer.text("OrgnlMsgId", if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id })?;
-    writer.text("OrgnlMsgNmId", format)?;
+    writer.write_text_element(
+        "OrgnlMsgId",
+        if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id },
+    )?;
+    writer.write_text_element("OrgnlMsgNmId", format)?;
     writer.optional_text("OrgnlCreDtTm", &head.created)?;
     if let Some(items) = head.items {
-        writer.text("OrgnlNbOfTxs", &items.to_string())?;
+        writer.write_text_element("OrgnlNbOfTxs", &items.to_string())?;
     }
     if let Some(sum) = head.sum {
-        writer.text("OrgnlCtrlSum", &sum.to_string())?;
+        writer.write_text_element("OrgnlCtrlSum", &sum.to_string())?;
     }
-    writer.text("GrpSts", if error.reason == Reason::Duplicate { "PDNG" } else { "RJCT" })?;
+    writer.write_text_element("GrpSts", if error.reason == Reason::Duplicate { "PDNG" } else { "RJCT" })?;
     write_status_reason(&mut writer, error.reason.code(), &error.to_string())?;
-    writer.end()?;
+    writer.finish()?;
     Ok(())
 }
 
@@ -75,7 +78,7 @@ pub fn write(
     let is_cancelled = entry.state == BatchState::Cancelled;
     // All funds are reserved, so every item not posted yet will be posted.
     let is_accepted = entry.state == BatchState::Posts;
-    let (head, groups) = tallies(stored_file, is_cancelled)?;
+    let (head, groups) = tally_block_statuses(stored_file, is_cancelled)?;
     let mut file_tally = StatusTally::default();
     for tally in &groups {
         for (sum, part) in file_tally.iter_mut().zip(tally) {
@@ -86,12 +89,12 @@ pub fn write(
     let mut writer =
         start_status_report(out, message_name(&entry.file.format, &stored_file.rules), &subject, created)?;
     writer.open("OrgnlGrpInfAndSts")?;
-    writer.text("OrgnlMsgId", &entry.file.message_id)?;
-    writer.text("OrgnlMsgNmId", &entry.file.format)?;
+    writer.write_text_element("OrgnlMsgId", &entry.file.message_id)?;
+    writer.write_text_element("OrgnlMsgNmId", &entry.file.format)?;
     writer.optional_text("OrgnlCreDtTm", &head.created)?;
-    writer.text("OrgnlNbOfTxs", &entry.file.items.to_string())?;
-    writer.text("OrgnlCtrlSum", &total(&file_tally).to_string())?;
-    writer.text("GrpSts", group_status(&file_tally, is_accepted))?;
+    writer.write_text_element("OrgnlNbOfTxs", &entry.file.items.to_string())?;
+    writer.write_text_element("OrgnlCtrlSum", &tally_control_sum(&file_tally).to_string())?;
+    writer.write_text_element("GrpSts", group_status(&file_tally, is_accepted))?;
     write_totals_per_status(&mut writer, &file_tally, is_accepted)?;
     writer.close()?;
     let mut groups = groups.into_iter();
@@ -104,11 +107,16 @@ pub fn write(
                 }
                 let tally = groups.next().unwrap_or_default();
                 writer.open("OrgnlPmtInfAndSts")?;
-                writer.text("OrgnlPmtInfId", if block.id.is_empty() { "NOTPROVIDED" } else { &block.id })?;
-                writer
-                    .text("OrgnlNbOfTxs", &tally.iter().map(|(count, _)| count).sum::<u64>().to_string())?;
-                writer.text("OrgnlCtrlSum", &total(&tally).to_string())?;
-                writer.text("PmtInfSts", group_status(&tally, is_accepted))?;
+                writer.write_text_element(
+                    "OrgnlPmtInfId",
+                    if block.id.is_empty() { "NOTPROVIDED" } else { &block.id },
+                )?;
+                writer.write_text_element(
+                    "OrgnlNbOfTxs",
+                    &tally.iter().map(|(count, _)| count).sum::<u64>().to_string(),
+                )?;
+                writer.write_text_element("OrgnlCtrlSum", &tally_control_sum(&tally).to_string())?;
+                writer.write_text_element("PmtInfSts", group_status(&tally, is_accepted))?;
                 write_totals_per_status(&mut writer, &tally, is_accepted)?;
             }
             ReportElement::Item(position, item, outcome) => {
@@ -121,12 +129,12 @@ pub fn write(
         }
         Ok(())
     })?;
-    writer.end()?;
+    writer.finish()?;
     Ok(())
 }
 
 /// Returns the file's header and each block's tally of item statuses.
-fn tallies(
+fn tally_block_statuses(
     stored_file: &StoredFile,
     is_cancelled: bool,
 ) -> Result<(FileHeader, Vec<StatusTally>), ReportError> {
@@ -138,7 +146,9 @@ fn tallies(
                 let status = outcome.status.iso_status();
                 let index = IsoStatus::ALL.iter().position(|known| *known == status).unwrap_or(0);
                 let sum = match item.amount {
-                    AMOUNT_DUE_SENTINEL => ControlSum::of(outcome.moved, item.ledger).unwrap_or_default(),
+                    AMOUNT_DUE_SENTINEL => {
+                        ControlSum::from_minor_units(outcome.moved, item.ledger).unwrap_or_default()
+                    }
                     _ => item.control_sum(),
                 };
                 if let Some((count, total)) = groups.last_mut().and_then(|tally| tally.get_mut(index)) {
@@ -156,7 +166,7 @@ fn tallies(
 }
 
 /// Returns the sum of all items in a tally.
-fn total(tally: &StatusTally) -> ControlSum {
+fn tally_control_sum(tally: &StatusTally) -> ControlSum {
     ControlSum(tally.iter().fold(0, |sum, (_, part)| sum.saturating_add(*part)))
 }
 
@@ -168,14 +178,14 @@ fn start_status_report<W: Write>(
 ) -> std::io::Result<XmlWriter<W>> {
     let mut writer = XmlWriter::start_message(out, name, "CstmrPmtStsRpt")?;
     writer.open("GrpHdr")?;
-    writer.text("MsgId", &message_id(subject, created))?;
-    writer.text("CreDtTm", created)?;
+    writer.write_text_element("MsgId", &message_id(subject, created))?;
+    writer.write_text_element("CreDtTm", created)?;
     writer.close()?;
     Ok(writer)
 }
 
 /// Returns the ISO 20022 status code for an item or for all items with one status.
-fn code(status: IsoStatus, is_accepted: bool) -> &'static str {
+fn iso_status_code(status: IsoStatus, is_accepted: bool) -> &'static str {
     if status == IsoStatus::Pending && is_accepted { "ACSP" } else { status.code() }
 }
 
@@ -186,9 +196,9 @@ fn write_totals_per_status<W: Write>(
 ) -> std::io::Result<()> {
     for (status, (count, sum)) in IsoStatus::ALL.into_iter().zip(tally).filter(|(_, (count, _))| *count > 0) {
         writer.open("NbOfTxsPerSts")?;
-        writer.text("DtldNbOfTxs", &count.to_string())?;
-        writer.text("DtldSts", code(status, is_accepted))?;
-        writer.text("DtldCtrlSum", &ControlSum(*sum).to_string())?;
+        writer.write_text_element("DtldNbOfTxs", &count.to_string())?;
+        writer.write_text_element("DtldSts", iso_status_code(status, is_accepted))?;
+        writer.write_text_element("DtldCtrlSum", &ControlSum(*sum).to_string())?;
         writer.close()?;
     }
     Ok(())
@@ -196,15 +206,15 @@ fn write_totals_per_status<W: Write>(
 
 fn write_item_status<W: Write>(
     writer: &mut XmlWriter<W>,
-    item: &Item,
-    outcome: &Outcome,
+    item: &PaymentItem,
+    outcome: &ItemOutcome,
     (id, is_accepted): (Option<u128>, bool),
 ) -> std::io::Result<()> {
     let status = outcome.status.iso_status();
     writer.open("TxInfAndSts")?;
     writer.optional_text("OrgnlInstrId", &item.instruction_id)?;
     writer.optional_text("OrgnlEndToEndId", &item.end_to_end_id)?;
-    writer.text("TxSts", code(status, is_accepted))?;
+    writer.write_text_element("TxSts", iso_status_code(status, is_accepted))?;
     if let Some(status_reason) = outcome.status.reason() {
         let info = match &item.error {
             Some(error) => error.message.to_string(),
@@ -215,18 +225,18 @@ fn write_item_status<W: Write>(
     }
     let is_booked = status == IsoStatus::Settled && outcome.status != ItemStatus::NothingDue;
     if let Some(id) = id.filter(|_| is_booked) {
-        writer.text("AcctSvcrRef", &format_id(id))?;
+        writer.write_text_element("AcctSvcrRef", &format_id(id))?;
     }
     write_amounts(writer, item, outcome)?;
     writer.close()
 }
 
 /// Returns whether less than the requested amount was collected.
-fn is_partial(outcome: &Outcome) -> bool {
+fn is_partial(outcome: &ItemOutcome) -> bool {
     matches!(outcome.status, ItemStatus::Short | ItemStatus::Partly) && outcome.moved > 0
 }
 
-fn partial_collection_info(item: &Item, outcome: &Outcome) -> String {
+fn partial_collection_info(item: &PaymentItem, outcome: &ItemOutcome) -> String {
     let collected = format_money(outcome.moved, item.ledger);
     let rest =
         if outcome.status == ItemStatus::Short { "the rest will be retried" } else { "insufficient funds" };
@@ -239,21 +249,25 @@ fn partial_collection_info(item: &Item, outcome: &Outcome) -> String {
 
 /// Writes the requested amount (`InstdAmt`) and, for a partial collection, the settled amount
 /// (`IntrBkSttlmAmt`).
-fn write_amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) -> std::io::Result<()> {
+fn write_amounts<W: Write>(
+    writer: &mut XmlWriter<W>,
+    item: &PaymentItem,
+    outcome: &ItemOutcome,
+) -> std::io::Result<()> {
     let requested = if item.amount == AMOUNT_DUE_SENTINEL { outcome.moved } else { item.amount };
     if requested == 0 && item.declared_amount == ControlSum::default() && item.amount != AMOUNT_DUE_SENTINEL {
         return Ok(());
     }
     writer.open("OrgnlTxRef")?;
     if is_partial(outcome) {
-        writer.amount("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
+        writer.write_amount_element("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
     }
     writer.open("Amt")?;
     if requested == 0 && item.amount != AMOUNT_DUE_SENTINEL {
         // Echo the amount as written, even if it is invalid.
         writer.raw_amount("InstdAmt", item.declared_amount, item.ledger)?;
     } else {
-        writer.amount("InstdAmt", requested, item.ledger)?;
+        writer.write_amount_element("InstdAmt", requested, item.ledger)?;
     }
     writer.close()?;
     writer.close()

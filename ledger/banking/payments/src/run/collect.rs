@@ -8,7 +8,7 @@ use super::{RunContext, RunError, SentItem};
 use crate::ids::FileIds;
 use crate::item::AMOUNT_DUE_SENTINEL;
 use crate::ledger::{ItemCommands, PaymentLedger};
-use crate::outcome::{IsoStatus, ItemStatus, Outcome};
+use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus;
 use fen_terms::Day;
@@ -37,7 +37,7 @@ pub(crate) fn is_insufficient_funds(status: ItemStatus) -> bool {
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Collects the available funds for an underfunded repayment, using ids specific to today. Amounts
     /// collected earlier under such ids are read from the loan.
-    pub(crate) fn collect(&mut self, sent_item: &SentItem) -> Result<Outcome, RunError> {
+    pub(crate) fn collect_available_funds(&mut self, sent_item: &SentItem) -> Result<ItemOutcome, RunError> {
         let rule = self.job.rules.collect;
         let (item, today) = (&sent_item.item, self.planner.today);
         let (ids, last) = self.collection_attempt_ids(sent_item);
@@ -63,7 +63,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 }
                 CollectionAttemptResult::Rejected(status) => {
                     let status = if moved > 0 { ItemStatus::Partly } else { status };
-                    return Ok(Outcome { status, timestamp, moved });
+                    return Ok(ItemOutcome { status, timestamp, moved });
                 }
             }
         }
@@ -72,7 +72,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         } else {
             self.shortfall_status(moved, last)
         };
-        Ok(Outcome { status, timestamp, moved })
+        Ok(ItemOutcome { status, timestamp, moved })
     }
 
     /// Collects for a repayment of the full amount due. The loan determines that amount on each attempt,
@@ -82,7 +82,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         sent_item: &SentItem,
         ids: &[(Day, u128)],
         last: Day,
-    ) -> Result<Outcome, RunError> {
+    ) -> Result<ItemOutcome, RunError> {
         let (item, today, is_finished) = (&sent_item.item, self.planner.today, self.has_ended());
         let events: Vec<u128> = [sent_item.id].into_iter().chain(ids.iter().map(|(_, id)| *id)).collect();
         let collected_amounts = self.books.collected(item.loan_id, &events)?.amounts;
@@ -104,7 +104,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
                 let paid_in_full = ItemStatus::Loan(LoanStatus::Created.number());
                 let status = if moved > 0 { paid_in_full } else { ItemStatus::NothingDue };
-                return Ok(Outcome { status, timestamp, moved });
+                return Ok(ItemOutcome { status, timestamp, moved });
             }
             if status.iso_status() == IsoStatus::Settled {
                 moved +=
@@ -112,12 +112,12 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 timestamp = outcome.timestamp;
             } else if !is_insufficient_funds(status) {
                 let status = if moved > 0 { ItemStatus::Partly } else { status };
-                return Ok(Outcome { status, timestamp, moved });
+                return Ok(ItemOutcome { status, timestamp, moved });
             } else if status == ItemStatus::Loan(LoanStatus::ExceedsCredits.number()) {
                 break;
             }
         }
-        Ok(Outcome { status: self.shortfall_status(moved, last), timestamp, moved })
+        Ok(ItemOutcome { status: self.shortfall_status(moved, last), timestamp, moved })
     }
 
     /// Returns the ids of all collection attempts for an item, each with its date, and the last retry date.
@@ -163,7 +163,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     fn first_attempt_day(&self, on: Option<Day>) -> Day {
         let entry = self.job.entry;
         let first_on = Day::from_number(entry.file.first_on.get()).filter(|_| entry.file.first_on.get() != 0);
-        let first = first_on.unwrap_or_else(|| day_of(entry.submitted_at));
+        let first = first_on.unwrap_or_else(|| utc_day(entry.submitted_at));
         self.holidays.rolled(on.map_or(first, |on| on.max(first)))
     }
 
@@ -212,7 +212,7 @@ enum CollectionAttemptResult {
 }
 
 /// Returns the UTC date of a timestamp.
-fn day_of(timestamp: Timestamp) -> Day {
+fn utc_day(timestamp: Timestamp) -> Day {
     let days = timestamp.get() / (fen_book::quantity::NANOSECONDS_PER_SECOND * 86_400);
     i32::try_from(days).ok().and_then(Day::from_number).unwrap_or(Day::MIN)
 }

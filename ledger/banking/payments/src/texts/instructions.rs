@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 /// The initiating party of the generated files.
-pub(crate) const INITIATOR: &str = "standing instructions";
+pub(crate) const INITIATING_PARTY: &str = "standing instructions";
 
 /// The result of registering a file of instructions.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -37,7 +37,7 @@ pub struct RegistrationSummary {
 /// Returns the upper half shared by the keys of these directories, which distinguishes them from payment
 /// files.
 fn key_prefix() -> u64 {
-    upper_half(FileIds::new(INITIATOR, "as they were given").key())
+    upper_half(FileIds::new(INITIATING_PARTY, "as they were given").key())
 }
 
 /// Returns whether a key belongs to a directory of instruction texts.

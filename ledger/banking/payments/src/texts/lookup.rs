@@ -5,7 +5,7 @@ use super::nodes::open_on_nodes;
 use super::store::FileTextStore;
 use super::{HAS_LOANS_MARKER_FILE, RemittanceInfo, TextNodes, upper_half};
 use crate::ids::FileIds;
-use crate::item::Item;
+use crate::item::PaymentItem;
 use fen_ledger::{StatementLine, loan_posting};
 use fen_terms::Day;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -56,14 +56,15 @@ impl RemittanceStore {
     }
 
     /// Returns the texts of a statement line, or `None` if it is not from a known file or was erased.
-    pub fn for_line(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
+    pub fn texts_for_line(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
         let transfer = &line.transfer;
         // Plain payments carry their file's key, whereas loan postings carry the loan id.
         if loan_posting(transfer).is_some() {
             return self.for_loan_posting(line);
         }
         let (key, id) = (transfer.user_data_128, transfer.id.get());
-        (key != 0 && self.file_has_texts(key)).then(|| self.with_text_store(key, |store| store.find(id)))?
+        (key != 0 && self.file_has_texts(key))
+            .then(|| self.with_text_store(key, |store| store.find_texts(id)))?
     }
 
     /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the
@@ -80,7 +81,7 @@ impl RemittanceStore {
         let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
         let mut with_loans = self.with_loans.take().unwrap_or_else(|| self.files_with_loans());
         let found = with_loans.iter().enumerate().find_map(|(index, key)| {
-            let info = self.with_text_store(*key, |store| match store.find(id)? {
+            let info = self.with_text_store(*key, |store| match store.find_texts(id)? {
                 Some(info) => Ok(Some(info)),
                 None => store.find_collected(id, loan, day),
             });
@@ -96,13 +97,13 @@ impl RemittanceStore {
     }
 
     /// Returns the texts with which a standing instruction was created.
-    pub fn for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
-        let instruction = Item { end_to_end_id: name.to_owned(), ..Item::default() };
+    pub fn texts_for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
+        let instruction = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
         let mut instruction_files =
             self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
         let found = instruction_files.iter().enumerate().find_map(|(index, key)| {
             let payment_id = FileIds::from_key(*key).item_id(&instruction, 0);
-            Some((index, self.with_text_store(*key, |store| store.find(payment_id))?))
+            Some((index, self.with_text_store(*key, |store| store.find_texts(payment_id))?))
         });
         if let Some((index, _)) = found {
             instruction_files.swap(0, index);

@@ -30,7 +30,7 @@ impl NodeTextPart {
         let cached = self.pages.borrow_mut().remove(&number);
         let page = match cached {
             Some(page) => page,
-            None => self.page(number)?,
+            None => self.fetch_page(number)?,
         };
         let rest = page.get(usize::try_from(page_offset).unwrap_or(usize::MAX)..).unwrap_or_default();
         let size = rest.len().min(buffer.len());
@@ -43,7 +43,7 @@ impl NodeTextPart {
         Ok(size)
     }
 
-    fn page(&self, number: u64) -> io::Result<Vec<u8>> {
+    fn fetch_page(&self, number: u64) -> io::Result<Vec<u8>> {
         let from = self.from + number * PAGE_BYTES as u64;
         let length = self.to.saturating_sub(from).min(PAGE_BYTES as u64);
         if length == 0 {

@@ -23,7 +23,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 const REPLICATED_MARKER: &str = "texts.shared";
 
 /// Uploads a file's texts to all nodes, unless already done. Returns the nodes that failed to store them.
-pub(crate) fn replicate(
+pub(crate) fn replicate_texts(
     directory: &Path,
     key: u128,
     nodes: &dyn TextNodes,

@@ -78,7 +78,7 @@ impl RemittanceStore {
             }
             // Skip a file whose texts cannot be read, as statements do.
             let scanned = self.with_text_store(*key, |store| {
-                store.scan(terms, offset, &mut budget_bytes, &mut results.payments).map(Some)
+                store.scan_records(terms, offset, &mut budget_bytes, &mut results.payments).map(Some)
             });
             if let Some(Some(offset)) = scanned {
                 results.next = Some(SearchCursor { key: *key, offset });
@@ -91,7 +91,7 @@ impl RemittanceStore {
 
 impl FileTextStore {
     /// Scans records from an offset. Returns the offset at which it stopped, or `None` at the end.
-    fn scan(
+    fn scan_records(
         &mut self,
         terms: &SearchTerms,
         from: u64,
@@ -126,7 +126,7 @@ impl FileTextStore {
         drop(records);
         for item in items {
             let id = item.id(self.file_ids);
-            results.push((id, self.with_block(item)?));
+            results.push((id, self.merge_block_texts(item)?));
         }
         Ok(stopped)
     }

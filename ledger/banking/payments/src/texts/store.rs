@@ -75,9 +75,9 @@ impl FileTextStore {
     }
 
     /// Looks up a payment's texts. Returns `None` if the payment belongs to another file or was erased.
-    pub(crate) fn find(&mut self, payment_id: u128) -> io::Result<Option<RemittanceInfo>> {
-        match self.item(payment_id)? {
-            Some(item) => self.with_block(item).map(Some),
+    pub(crate) fn find_texts(&mut self, payment_id: u128) -> io::Result<Option<RemittanceInfo>> {
+        match self.find_item_record(payment_id)? {
+            Some(item) => self.merge_block_texts(item).map(Some),
             None => Ok(None),
         }
     }
@@ -90,33 +90,33 @@ impl FileTextStore {
         loan: u128,
         on: Day,
     ) -> io::Result<Option<RemittanceInfo>> {
-        for offset in self.offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
+        for offset in self.record_offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
             if let Some((TextRecord::Item(item), _)) = self.read(offset)?
                 && item.loan == loan
                 && is_attempt(event, item.id(self.file_ids), on)
             {
-                return self.with_block(item).map(Some);
+                return self.merge_block_texts(item).map(Some);
             }
         }
         Ok(None)
     }
 
     /// Looks up a payment's record, first trying the one after the last record read.
-    fn item(&mut self, payment_id: u128) -> io::Result<Option<ItemRecord>> {
-        if let Some(found) = self.item_at(self.next_offset, payment_id)? {
+    fn find_item_record(&mut self, payment_id: u128) -> io::Result<Option<ItemRecord>> {
+        if let Some(found) = self.matching_item_at(self.next_offset, payment_id)? {
             return Ok(Some(found));
         }
-        for offset in self.offsets(upper_half(payment_id))? {
-            if let Some(found) = self.item_at(offset, payment_id)? {
+        for offset in self.record_offsets(upper_half(payment_id))? {
+            if let Some(found) = self.matching_item_at(offset, payment_id)? {
                 return Ok(Some(found));
             }
         }
         Ok(None)
     }
 
-    pub(super) fn with_block(&mut self, item: ItemRecord) -> io::Result<RemittanceInfo> {
+    pub(super) fn merge_block_texts(&mut self, item: ItemRecord) -> io::Result<RemittanceInfo> {
         let ItemRecord { block_offset: block_at, mut info, .. } = item;
-        if let Some(block) = self.block_of(block_at)? {
+        if let Some(block) = self.read_block_at(block_at)? {
             info.block_id.clone_from(&block.block_id);
             info.is_collection = block.is_collection;
             for (item_party, block_party) in [
@@ -131,7 +131,7 @@ impl FileTextStore {
         Ok(info)
     }
 
-    fn block_of(&mut self, offset: u64) -> io::Result<Option<&RemittanceInfo>> {
+    fn read_block_at(&mut self, offset: u64) -> io::Result<Option<&RemittanceInfo>> {
         if self.block.as_ref().is_none_or(|(cached_offset, _)| *cached_offset != offset) {
             self.block = match self.read(offset)? {
                 Some((TextRecord::Block(block), _)) => Some((offset, block)),
@@ -142,7 +142,7 @@ impl FileTextStore {
     }
 
     /// Returns the item record at an offset if it has the requested id. Skips a block record.
-    fn item_at(&mut self, offset: u64, payment_id: u128) -> io::Result<Option<ItemRecord>> {
+    fn matching_item_at(&mut self, offset: u64, payment_id: u128) -> io::Result<Option<ItemRecord>> {
         let mut read = self.read(offset)?;
         if let Some((TextRecord::Block(_), end)) = read {
             read = self.read(end)?;
@@ -173,7 +173,7 @@ impl FileTextStore {
     }
 
     /// Returns the record offsets that the index lists for a key.
-    fn offsets(&self, key: u64) -> io::Result<Vec<u64>> {
+    fn record_offsets(&self, key: u64) -> io::Result<Vec<u64>> {
         let entries = self.index.size() / ENTRY_BYTES as u64;
         let mut offsets = Vec::new();
         let mut first_offset = 0;
@@ -182,10 +182,10 @@ impl FileTextStore {
             let (mut low, mut high) = (first_offset, end);
             while low < high {
                 let middle = low.midpoint(high);
-                if self.entry(middle)?.0 < key { low = middle + 1 } else { high = middle }
+                if self.read_index_entry(middle)?.0 < key { low = middle + 1 } else { high = middle }
             }
             while low < end {
-                let (entry_key, offset) = self.entry(low)?;
+                let (entry_key, offset) = self.read_index_entry(low)?;
                 if entry_key != key {
                     break;
                 }
@@ -197,7 +197,7 @@ impl FileTextStore {
         Ok(offsets)
     }
 
-    fn entry(&self, number: u64) -> io::Result<(u64, u64)> {
+    fn read_index_entry(&self, number: u64) -> io::Result<(u64, u64)> {
         let mut bytes = [0; ENTRY_BYTES];
         OffsetReader(&self.index, number * ENTRY_BYTES as u64).read_exact(&mut bytes)?;
         let word = |from: usize| -> [u8; 8] { bytes[from..from + 8].try_into().unwrap_or_default() };
@@ -209,7 +209,7 @@ impl FileTextStore {
     /// that was down.
     pub(super) fn text_byte_ranges(&self, payment_id: u128) -> io::Result<Vec<(u64, u64)>> {
         let mut spans = Vec::new();
-        for offset in self.offsets(upper_half(payment_id))? {
+        for offset in self.record_offsets(upper_half(payment_id))? {
             let is_match = match self.read(offset)? {
                 Some((TextRecord::Item(item), _)) => {
                     [item.id(self.file_ids), item.first_id(self.file_ids)].contains(&payment_id)
@@ -229,10 +229,10 @@ impl FileTextStore {
 
 /// Overwrites a payment's texts. Returns whether the file contains the payment, even if it was already
 /// erased.
-pub(crate) fn erase(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
+pub(crate) fn erase_payment_texts(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
     let spans = FileTextStore::open(directory, file_ids)?.text_byte_ranges(payment_id)?;
     for (offset, size) in &spans {
-        encrypted::overwrite(&directory.join(FILE_NAMES[0]), *offset, *size)?;
+        encrypted::erase_range(&directory.join(FILE_NAMES[0]), *offset, *size)?;
     }
     Ok(!spans.is_empty())
 }

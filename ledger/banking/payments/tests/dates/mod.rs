@@ -52,11 +52,16 @@ fn paid_by_day(text: &str, hour: u16, past: &str) -> [u128; 4] {
     let now = (today, hour * 60);
     let submission = Submission { by: "anna", message_id: None, today, now, chain_max: 100, only_new: false };
     let store = FileStore::new(directory.path().join("files"));
-    let inspection = store.store(&books, &path, (&rules, &rules_text), &submission, &mut |_| {}).unwrap();
+    let inspection =
+        store.validate_and_store(&books, &path, (&rules, &rules_text), &submission, &mut |_| {}).unwrap();
     books.registry(&BatchOrder::Enter(Box::new(inspection.file))).unwrap();
     DAYS.map(|day| {
         let entry = books.batches(None).unwrap().remove(0);
-        store.find(&entry).unwrap().execute(&books, &entry, Day::parse(day).unwrap(), &mut |_| {}).unwrap();
+        store
+            .open_entry(&entry)
+            .unwrap()
+            .execute(&books, &entry, Day::parse(day).unwrap(), &mut |_| {})
+            .unwrap();
         connection.account(AccountId::new(2)).unwrap().unwrap().credits_posted.get()
     })
 }
@@ -97,7 +102,7 @@ fn status_report_has_the_version_of_its_file_or_of_the_rules() {
     ] {
         let (head, rules) =
             (fen_payments::item::FileHeader::default(), PaymentFileRules::parse(rules).unwrap());
-        let error = FileError::of(fen_payments::reason::Reason::CountWrong, "", "a count is wrong");
+        let error = FileError::with_reason(fen_payments::reason::Reason::CountWrong, "", "a count is wrong");
         let mut out = Vec::new();
         status_report::write_rejection(&mut out, (&head, format), &rules, &error, "2026-12-11T09:00:00Z")
             .unwrap();

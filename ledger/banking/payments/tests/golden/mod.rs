@@ -175,10 +175,10 @@ fn file_responses_match_golden_files() {
     let submission =
         Submission { by: "anna", message_id: None, today, now: (today, 0), chain_max: 100, only_new: false };
     let inspected = store
-        .store(&bank, &golden_file_path("payments.xml"), (&rules, ""), &submission, &mut |_| {})
+        .validate_and_store(&bank, &golden_file_path("payments.xml"), (&rules, ""), &submission, &mut |_| {})
         .unwrap();
     let entry = bank.registry(&BatchOrder::Enter(Box::new(inspected.file))).unwrap().entry.unwrap();
-    let stored = store.find(&entry).unwrap();
+    let stored = store.open_entry(&entry).unwrap();
     stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
     let entry = bank.batches(None).unwrap().remove(0);
     let mut out = Vec::new();
@@ -199,7 +199,11 @@ fn rejection_report_matches_golden_file() {
     let text = std::fs::read_to_string(golden_file_path("payments.xml")).unwrap();
     let (header, format) =
         fen_payments::open::read_header_best_effort(text.as_bytes(), &PaymentFileRules::default());
-    let error = FileError::of(Reason::ControlSumWrong, "group header", "CtrlSum says 1, the items come to 2");
+    let error = FileError::with_reason(
+        Reason::ControlSumWrong,
+        "group header",
+        "CtrlSum says 1, the items come to 2",
+    );
     let mut out = Vec::new();
     status_report::write_rejection(
         &mut out,
@@ -292,11 +296,11 @@ fn started_day_is_registered_by_the_next_process() {
         assert_eq!(next, Day::parse("2026-03-03"));
         let entries = bank.batches(None).unwrap();
         assert_eq!(entries.len(), 2);
-        assert_eq!(entries.iter().filter(|entry| store.find(entry).is_ok()).count(), expected_files);
+        assert_eq!(entries.iter().filter(|entry| store.open_entry(entry).is_ok()).count(), expected_files);
     }
     for store in &stores {
         for entry in bank.batches(None).unwrap() {
-            let Ok(stored) = store.find(&entry) else { continue };
+            let Ok(stored) = store.open_entry(&entry) else { continue };
             stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
         }
     }

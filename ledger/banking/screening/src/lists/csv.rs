@@ -1,7 +1,7 @@
 //! Reads OFAC's CSV files, which have no header, and a bank's own list.
 
 use super::{ListEntry, ListError, ListFormat};
-use fen_tabular::{HeaderRow, Table, TableConfig, TableError, TextEncoding};
+use fen_tabular::{HeaderRow, TableConfig, TableError, TableReader, TextEncoding};
 use std::fmt::Display;
 
 /// OFAC's marker for an empty cell.
@@ -11,7 +11,7 @@ const OFAC_ENTRIES: (usize, usize) = (12, 1);
 /// The same for `alt.csv`.
 const OFAC_ALIASES: (usize, usize) = (5, 3);
 
-fn malformed(error: impl Display) -> ListError {
+fn malformed_error(error: impl Display) -> ListError {
     ListError::Malformed(error.to_string())
 }
 
@@ -31,8 +31,8 @@ pub(super) fn parse(
 
 fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
     let config = TableConfig { header: HeaderRow::None, delimiter: Some(b','), ..TableConfig::default() };
-    let (mut table, mut entries) = (Table::open(file, &config).map_err(malformed)?, Vec::new());
-    while let Some(row) = table.next_row().map_err(malformed)? {
+    let (mut table, mut entries) = (TableReader::open(file, &config).map_err(malformed_error)?, Vec::new());
+    while let Some(row) = table.next_row().map_err(malformed_error)? {
         let width = row.cells().count();
         let layout = [OFAC_ENTRIES, OFAC_ALIASES].into_iter().find(|(columns, _)| *columns == width);
         let (_, name) = layout
@@ -56,7 +56,11 @@ fn parse_own(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<ListEntr
         return Err(ListError::AmbiguousEncoding(encoding));
     }
     let table_error = |error: TableError| {
-        if let TableError::Encoding(error) = error { ListError::Encoding(error) } else { malformed(error) }
+        if let TableError::Encoding(error) = error {
+            ListError::Encoding(error)
+        } else {
+            malformed_error(error)
+        }
     };
     let config = TableConfig {
         encoding,
@@ -64,8 +68,9 @@ fn parse_own(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<ListEntr
         allow_short_rows: true,
         ..TableConfig::default()
     };
-    let mut table = Table::open(file, &config).map_err(table_error)?;
-    let [name, id, aliases] = ["name", "id", "aliases"].map(|column| table.column(column).map_err(malformed));
+    let mut table = TableReader::open(file, &config).map_err(table_error)?;
+    let [name, id, aliases] =
+        ["name", "id", "aliases"].map(|column| table.find_column(column).map_err(malformed_error));
     let name = name?
         .ok_or_else(|| ListError::UnknownFormat(format!("the columns are {}", table.header().join(", "))))?;
     let (id, aliases, mut entries) = (id?, aliases?, Vec::new());

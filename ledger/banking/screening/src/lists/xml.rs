@@ -1,7 +1,7 @@
 //! Reads the XML lists of the UN and of OFAC.
 
 use super::{ListEntry, ListError, ListFormat};
-use fen_payments::iso::xml::{Token, XmlReader};
+use fen_payments::iso::xml::{XmlReader, XmlToken};
 
 /// The parts of a name or an alias that have been read so far.
 #[derive(Default)]
@@ -67,7 +67,7 @@ pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListErr
             .next()
             .map_err(|error| ListError::Malformed(format!("{}: {}", error.location, error.message)))?
         {
-            Token::Open => {
+            XmlToken::Open => {
                 let element = xml.name().rsplit(':').next().unwrap_or_default();
                 format = match (format, element) {
                     (Some(format), _) => Some(format),
@@ -79,11 +79,11 @@ pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListErr
                 };
                 open.push(element.to_owned());
             }
-            Token::Close => {
+            XmlToken::Close => {
                 let element = open.pop().unwrap_or_default();
                 reader.close(open.last().map_or("", String::as_str), &element, xml.text().trim());
             }
-            Token::End => break,
+            XmlToken::End => break,
         }
     }
     if let Some(element) = open.last() {

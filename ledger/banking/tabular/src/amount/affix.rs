@@ -4,7 +4,7 @@ use super::AmountErrorKind;
 use std::borrow::Cow;
 
 /// Currency symbols and the currencies that use them.
-const SYMBOLS: [(&str, &[&str]); 34] = [
+const CURRENCY_SYMBOLS: [(&str, &[&str]); 34] = [
     ("US$", &["USD"]),
     ("R$", &["BRL"]),
     ("HK$", &["HKD"]),
@@ -53,7 +53,7 @@ const CREDIT_MARKS: [&str; 5] = ["CR.", "CR", "C", "H", "贷"];
 const DEBIT_MARKS: [&str; 6] = ["DR.", "DR", "DB", "D", "S", "借"];
 
 /// All minus characters that typesetters and spreadsheets use.
-const MINUSES: [char; 7] = ['-', '\u{2212}', '\u{2013}', '\u{2010}', '\u{2011}', '\u{2012}', '\u{fe63}'];
+const MINUS_SIGNS: [char; 7] = ['-', '\u{2212}', '\u{2013}', '\u{2010}', '\u{2011}', '\u{2012}', '\u{fe63}'];
 
 /// The direction given by a credit or debit marker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,7 +71,7 @@ enum CurrencyMark<'t> {
 
 /// An amount split into its number and its affixes.
 #[derive(Debug)]
-pub(super) struct Affixes<'t> {
+pub(super) struct AmountParts<'t> {
     /// The digits and their separators.
     pub(super) number: &'t str,
     /// CR or DR.
@@ -102,8 +102,8 @@ pub(super) fn normalize_width(text: &str) -> Cow<'_, str> {
     )
 }
 
-impl<'t> Affixes<'t> {
-    pub(super) fn of(text: &'t str) -> Result<Self, AmountErrorKind> {
+impl<'t> AmountParts<'t> {
+    pub(super) fn parse(text: &'t str) -> Result<Self, AmountErrorKind> {
         let mut affixes = Self { number: text.trim(), mark: None, minuses: 0, pluses: 0, currency: None };
         if affixes.number.is_empty() {
             return Err(AmountErrorKind::Empty);
@@ -138,7 +138,7 @@ impl<'t> Affixes<'t> {
     }
 
     fn take_sign(&mut self) -> bool {
-        let sign = |character: char| character == '+' || MINUSES.contains(&character);
+        let sign = |character: char| character == '+' || MINUS_SIGNS.contains(&character);
         let (first, last) = (self.number.chars().next(), self.number.chars().next_back());
         let found = if let Some(first) = first.filter(|first| sign(*first)) {
             self.number = &self.number[first.len_utf8()..];
@@ -185,7 +185,7 @@ impl<'t> Affixes<'t> {
         if self.currency.is_some() {
             return false;
         }
-        for (symbol, codes) in SYMBOLS {
+        for (symbol, codes) in CURRENCY_SYMBOLS {
             let rest = strip_prefix_ignore_case(self.number, symbol)
                 .or_else(|| strip_suffix_ignore_case(self.number, symbol));
             if let Some(rest) = rest.filter(|rest| !starts_or_ends_with_letter(rest)) {

@@ -24,7 +24,7 @@ fn normalize_separator(character: char) -> Option<char> {
 }
 
 impl<'t> ParsedNumber<'t> {
-    pub(super) fn of(text: &'t str) -> Result<Self, AmountErrorKind> {
+    pub(super) fn parse(text: &'t str) -> Result<Self, AmountErrorKind> {
         let mut number = Self { text, separators: Vec::new(), leading_digits: 0 };
         for character in text.chars() {
             if character.is_ascii_digit() {
@@ -81,7 +81,7 @@ impl<'t> ParsedNumber<'t> {
             return Err(AmountErrorKind::MisplacedDecimalSeparator(SeparatorName(decimal)));
         }
         self.check_groups(groups)?;
-        self.value(decimals, format.decimals)
+        self.digits_to_minor_units(decimals, format.decimals)
     }
 
     /// Returns the configured or inferred decimal separator, or an error if the text is ambiguous.
@@ -116,7 +116,7 @@ impl<'t> ParsedNumber<'t> {
     }
 
     /// Converts the digits to minor units. The last `written` digits are decimal places.
-    fn value(&self, written: usize, decimals: u8) -> Result<i128, AmountErrorKind> {
+    fn digits_to_minor_units(&self, written: usize, decimals: u8) -> Result<i128, AmountErrorKind> {
         let decimals = usize::from(decimals);
         let digits = self.text.bytes().filter(u8::is_ascii_digit);
         let count = self.leading_digits + self.separators.iter().map(|(_, digits)| digits).sum::<usize>();

@@ -1,6 +1,6 @@
 //! Infers a file's decimal separator from all of its amounts.
 
-use super::affix::{Affixes, normalize_width};
+use super::affix::{AmountParts, normalize_width};
 use super::number::ParsedNumber;
 
 /// The separators used by a file's amounts.
@@ -14,7 +14,7 @@ pub struct Separators {
 
 impl Separators {
     /// Returns the separators of a file with this decimal separator.
-    pub const fn of(decimal: char) -> Self {
+    pub const fn from_decimal_separator(decimal: char) -> Self {
         Self { decimal, thousands: if decimal == ',' { '.' } else { ',' } }
     }
 }
@@ -22,7 +22,7 @@ impl Separators {
 impl Separators {
     /// Normalises a number to a decimal point and no thousands separators. Returns `None` if it does not use
     /// these separators.
-    pub fn normalize(self, text: &str) -> Option<String> {
+    pub fn normalize_number(self, text: &str) -> Option<String> {
         let text = normalize_width(text);
         let (integer_part, fraction) = text.trim().split_once(self.decimal).unwrap_or((text.trim(), ""));
         let digits = integer_part.trim_start_matches(['-', '+']);
@@ -58,8 +58,8 @@ impl SeparatorDetector {
             return;
         }
         let narrow = normalize_width(text);
-        let Ok(affixes) = Affixes::of(&narrow) else { return };
-        let Ok(number) = ParsedNumber::of(affixes.number) else { return };
+        let Ok(affixes) = AmountParts::parse(&narrow) else { return };
+        let Ok(number) = ParsedNumber::parse(affixes.number) else { return };
         let example = match number.infer_decimal_separator() {
             Some('.') => &mut self.point,
             Some(',') => &mut self.comma,
@@ -77,8 +77,8 @@ impl SeparatorDetector {
     pub fn separators(&self) -> Result<Option<Separators>, [&str; 2]> {
         match (&self.point, &self.comma) {
             (None, None) => Ok(None),
-            (Some(_), None) => Ok(Some(Separators::of('.'))),
-            (None, Some(_)) => Ok(Some(Separators::of(','))),
+            (Some(_), None) => Ok(Some(Separators::from_decimal_separator('.'))),
+            (None, Some(_)) => Ok(Some(Separators::from_decimal_separator(','))),
             (Some(point), Some(comma)) => Err([point, comma]),
         }
     }
@@ -88,7 +88,7 @@ impl SeparatorDetector {
 mod tests {
     use super::*;
 
-    fn detector(texts: &[&str]) -> SeparatorDetector {
+    fn detector_from_samples(texts: &[&str]) -> SeparatorDetector {
         let mut detector = SeparatorDetector::default();
         for text in texts {
             detector.observe(text);
@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn numbers_are_normalized() {
-        let (point, comma) = (Separators::of('.'), Separators::of(','));
+        let (point, comma) =
+            (Separators::from_decimal_separator('.'), Separators::from_decimal_separator(','));
         for (separators, text, plain) in [
             (comma, "1.234,5", Some("1234.5")),
             (comma, "-0,75", Some("-0.75")),
@@ -111,19 +112,25 @@ mod tests {
             (point, "", None),
             (comma, "1E5", None),
         ] {
-            assert_eq!(separators.normalize(text).as_deref(), plain, "{text}");
+            assert_eq!(separators.normalize_number(text).as_deref(), plain, "{text}");
         }
     }
 
     #[test]
     fn separators_are_inferred_from_unambiguous_amounts() {
-        assert_eq!(detector(&["1.250", "5", "-12,50"]).separators(), Ok(Some(Separators::of(','))));
         assert_eq!(
-            detector(&["1.250", "", "total", "1,234,567"]).separators(),
-            Ok(Some(Separators::of('.')))
+            detector_from_samples(&["1.250", "5", "-12,50"]).separators(),
+            Ok(Some(Separators::from_decimal_separator(',')))
         );
-        assert_eq!(detector(&["1.234.567"]).separators(), Ok(Some(Separators::of(','))));
-        assert_eq!(detector(&["1.250", "5"]).separators(), Ok(None));
-        assert_eq!(detector(&["1,50 EUR", "(2.75)"]).separators(), Err(["(2.75)", "1,50 EUR"]));
+        assert_eq!(
+            detector_from_samples(&["1.250", "", "total", "1,234,567"]).separators(),
+            Ok(Some(Separators::from_decimal_separator('.')))
+        );
+        assert_eq!(
+            detector_from_samples(&["1.234.567"]).separators(),
+            Ok(Some(Separators::from_decimal_separator(',')))
+        );
+        assert_eq!(detector_from_samples(&["1.250", "5"]).separators(), Ok(None));
+        assert_eq!(detector_from_samples(&["1,50 EUR", "(2.75)"]).separators(), Err(["(2.75)", "1,50 EUR"]));
     }
 }

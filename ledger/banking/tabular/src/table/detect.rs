@@ -5,7 +5,7 @@ use crate::name::canonical_name;
 use csv::{ReaderBuilder, StringRecord};
 
 /// Candidate delimiters. Ties go to the earliest, because a comma may also be a decimal separator.
-const DELIMITERS: [u8; 4] = [b';', b'\t', b'|', b','];
+const CANDIDATE_DELIMITERS: [u8; 4] = [b';', b'\t', b'|', b','];
 
 /// The number of rows examined. Title sections are shorter than this.
 const ROWS_MAX: usize = 64;
@@ -21,24 +21,28 @@ pub(super) struct TableLayout {
     pub(super) header_index: usize,
 }
 
-pub(super) fn find(head: &[u8], config: &TableConfig) -> TableLayout {
+pub(super) fn detect_layout(head: &[u8], config: &TableConfig) -> TableLayout {
     if let Some((delimiter, skipped)) = separator_line(head) {
-        let rows = rows(&head[skipped..], delimiter, config.quote);
-        let (header, _) = header(&rows, config);
+        let rows = read_leading_rows(&head[skipped..], delimiter, config.quote);
+        let (header, _) = find_header_row(&rows, config);
         return TableLayout { delimiter, skipped_bytes: skipped, header_index: header };
     }
     let configured = config.delimiter.into_iter();
     let candidates =
-        configured.chain(DELIMITERS.into_iter().filter(|other| Some(*other) != config.delimiter));
+        configured.chain(CANDIDATE_DELIMITERS.into_iter().filter(|other| Some(*other) != config.delimiter));
     let fallback =
         TableLayout { delimiter: config.delimiter.unwrap_or(b','), skipped_bytes: 0, header_index: 0 };
     let mut best = (fallback, DelimiterScore { names: 0, width: 0 });
     for delimiter in candidates {
-        let rows = rows(head, delimiter, config.quote);
-        let (header, names) = header(&rows, config);
+        let rows = read_leading_rows(head, delimiter, config.quote);
+        let (header, names) = find_header_row(&rows, config);
         // If no names match, a configured delimiter wins. Otherwise the one that consistently yields the most
         // columns does.
-        let width = if config.delimiter.is_some() { 0 } else { width(&rows[header.min(rows.len())..]) };
+        let width = if config.delimiter.is_some() {
+            0
+        } else {
+            typical_column_count(&rows[header.min(rows.len())..])
+        };
         let score = DelimiterScore { names, width };
         if score > best.1 {
             best = (TableLayout { delimiter, skipped_bytes: 0, header_index: header }, score);
@@ -60,13 +64,13 @@ fn separator_line(head: &[u8]) -> Option<(u8, usize)> {
     let (prefix, rest) = line.split_at_checked(4)?;
     let delimiter =
         *rest.first().filter(|delimiter| delimiter.is_ascii_punctuation() || **delimiter == b'\t')?;
-    let is_only = rest.iter().all(|byte| DELIMITERS.contains(byte) || *byte == delimiter);
+    let is_only = rest.iter().all(|byte| CANDIDATE_DELIMITERS.contains(byte) || *byte == delimiter);
     let length = end + 1 + usize::from(head[end..].starts_with(b"\r\n"));
     (prefix.eq_ignore_ascii_case(b"sep=") && is_only).then_some((delimiter, length))
 }
 
 /// Returns the first non-empty rows.
-fn rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord> {
+fn read_leading_rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord> {
     let mut reader = ReaderBuilder::new();
     let reader = reader.delimiter(delimiter).quote(quote).has_headers(false).flexible(true).from_reader(head);
     let is_non_empty = |row: &StringRecord| row.iter().any(|cell| !cell.trim().is_empty());
@@ -74,7 +78,7 @@ fn rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord> {
 }
 
 /// Returns the index of the first row with the most requested names, and the number of names that it has.
-fn header(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
+fn find_header_row(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
     if config.header == HeaderRow::None {
         return (0, 0);
     }
@@ -91,7 +95,7 @@ fn header(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
 }
 
 /// Returns the column count reached by at least three quarters of the rows, which ignores headers and totals.
-fn width(rows: &[StringRecord]) -> usize {
+fn typical_column_count(rows: &[StringRecord]) -> usize {
     let mut widths: Vec<usize> = rows.iter().map(StringRecord::len).collect();
     widths.sort_unstable();
     widths.get(widths.len() / 4).copied().unwrap_or_default()
@@ -101,27 +105,28 @@ fn width(rows: &[StringRecord]) -> usize {
 mod tests {
     use super::*;
 
-    fn found(text: &str, columns: &[&str], delimiter: Option<u8>) -> (char, usize, usize) {
+    fn detected_layout(text: &str, columns: &[&str], delimiter: Option<u8>) -> (char, usize, usize) {
         let columns = columns.iter().map(|name| (*name).to_owned()).collect();
-        let found = find(text.as_bytes(), &TableConfig { delimiter, columns, ..TableConfig::default() });
+        let found =
+            detect_layout(text.as_bytes(), &TableConfig { delimiter, columns, ..TableConfig::default() });
         (char::from(found.delimiter), found.skipped_bytes, found.header_index)
     }
 
     #[test]
     fn requested_names_determine_delimiter_and_header() {
         let file = "Kontostand;1.234,50 EUR\n\nDatum;Betrag\n1.3.;5,00\n";
-        assert_eq!(found(file, &["datum", "BETRAG"], None), (';', 0, 1));
-        assert_eq!(found(file, &["datum", "BETRAG"], Some(b',')), (';', 0, 1));
-        assert_eq!(found("a\tb\n1\t2,5\n", &["b"], Some(b';')), ('\t', 0, 0));
-        assert_eq!(found("sep=;\r\na;b\r\n", &["b"], Some(b',')), (';', 7, 0));
-        assert_eq!(found("\"sep=|\"\na|b\n", &[], None), ('|', 8, 0));
-        assert_eq!(found("separate,b\n", &[], None), (',', 0, 0));
+        assert_eq!(detected_layout(file, &["datum", "BETRAG"], None), (';', 0, 1));
+        assert_eq!(detected_layout(file, &["datum", "BETRAG"], Some(b',')), (';', 0, 1));
+        assert_eq!(detected_layout("a\tb\n1\t2,5\n", &["b"], Some(b';')), ('\t', 0, 0));
+        assert_eq!(detected_layout("sep=;\r\na;b\r\n", &["b"], Some(b',')), (';', 7, 0));
+        assert_eq!(detected_layout("\"sep=|\"\na|b\n", &[], None), ('|', 8, 0));
+        assert_eq!(detected_layout("separate,b\n", &[], None), (',', 0, 0));
     }
 
     #[test]
     fn column_count_determines_delimiter_without_names() {
-        assert_eq!(found("a;b;c\n1,5;2;3\n4,5;5;6\n", &[], None).0, ';');
-        assert_eq!(found("a;b;c\n1,5;2;3\n4,5;5;6\n", &[], Some(b',')).0, ',');
-        assert_eq!(found("", &[], None), (',', 0, 0));
+        assert_eq!(detected_layout("a;b;c\n1,5;2;3\n4,5;5;6\n", &[], None).0, ';');
+        assert_eq!(detected_layout("a;b;c\n1,5;2;3\n4,5;5;6\n", &[], Some(b',')).0, ',');
+        assert_eq!(detected_layout("", &[], None), (',', 0, 0));
     }
 }

@@ -34,7 +34,7 @@ enum CellShape {
 }
 
 impl CellShape {
-    fn of(cell: &[u8]) -> Self {
+    fn from_cell(cell: &[u8]) -> Self {
         let has_digit = cell.iter().any(u8::is_ascii_digit);
         match () {
             () if has_digit && cell.iter().all(|byte| byte.is_ascii_digit() || b".,-/:+'".contains(byte)) => {
@@ -48,7 +48,7 @@ impl CellShape {
 
 impl RawRecord<'_> {
     /// Returns the offset of a quote that swallows rows, and a description of the problem with its cell.
-    pub(super) fn error(self) -> Option<(usize, &'static str)> {
+    pub(super) fn find_quote_error(self) -> Option<(usize, &'static str)> {
         let cells = self.quoted_cells();
         let open = cells.iter().find(|cell| {
             let is_multiline = self.bytes[cell.begin..cell.end].iter().any(|byte| is_line_end(*byte));
@@ -126,7 +126,7 @@ impl RawRecord<'_> {
                 enclosing
                     .iter()
                     .zip(&cells)
-                    .map(|(enclosing, cell)| (CellShape::of(enclosing), CellShape::of(cell)))
+                    .map(|(enclosing, cell)| (CellShape::from_cell(enclosing), CellShape::from_cell(cell)))
             };
             let has_same_shape = shapes()
                 .all(|(enclosing, cell)| enclosing == CellShape::Text || enclosing == cell)
@@ -147,8 +147,8 @@ fn is_line_end(byte: u8) -> bool {
 mod tests {
     use super::*;
 
-    fn error(record: &str) -> Option<(usize, &'static str)> {
-        RawRecord { bytes: record.as_bytes(), delimiter: b',', quote: b'"' }.error()
+    fn quote_error_in(record: &str) -> Option<(usize, &'static str)> {
+        RawRecord { bytes: record.as_bytes(), delimiter: b',', quote: b'"' }.find_quote_error()
     }
 
     #[test]
@@ -161,7 +161,7 @@ mod tests {
             ("B1,1001,5.00,\"Best of\r\nB2,1002,6.50,x\"\r\n", 13),
             ("1,\"Anna\n2,Bob\",6\n", 2),
         ] {
-            assert_eq!(error(record).map(|(offset, _)| offset), Some(offset), "{record}");
+            assert_eq!(quote_error_in(record).map(|(offset, _)| offset), Some(offset), "{record}");
         }
     }
 
@@ -176,7 +176,7 @@ mod tests {
             "1,\"5\" pipe\",2\n",
             "\"Statement\nof March\"\n",
         ] {
-            assert_eq!(error(record), None, "{record}");
+            assert_eq!(quote_error_in(record), None, "{record}");
         }
     }
 }

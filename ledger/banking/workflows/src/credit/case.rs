@@ -2,8 +2,8 @@
 
 use fen_credit::shared::{SHARED_MAX, verify_record};
 use fen_credit::{
-    ConsentedRecord, FeatureErrorKind as WrongFeature, FeatureInput, FeatureReader, Features, InvalidFeature,
-    Policy,
+    ConsentedRecord, FeatureErrorKind as WrongFeature, FeatureInput, FeatureReader, FeatureValues,
+    InvalidFeature, Policy,
 };
 use fen_json::{
     FieldError, FieldPath, Json, expect_list, parse, parse_boolean, parse_minor_units, parse_string,
@@ -27,7 +27,7 @@ pub struct CreditApplication {
     /// Whether, to the lender's knowledge, the borrower has never had a loan.
     pub first_time_borrower: Option<bool>,
     /// All features that the models require.
-    pub features: Features,
+    pub features: FeatureValues,
     /// The signed records that supplied some of the features.
     pub shared: Vec<ConsentedRecord>,
 }
@@ -71,7 +71,7 @@ impl LineErrors {
     }
 
     /// Collects all errors in a line's features.
-    pub fn of(line: u64, errors: &[InvalidFeature]) -> Self {
+    pub fn from_invalid_features(line: u64, errors: &[InvalidFeature]) -> Self {
         let mut errors = errors.iter().map(|error| {
             let reason = error.to_string();
             let reason = reason.strip_prefix(&format!("{}: ", error.feature)).unwrap_or(&reason);
@@ -114,10 +114,10 @@ pub struct ParseContext<'a> {
 }
 
 /// A field of an object.
-pub type Field<'a> = (Cow<'a, str>, Json<'a>);
+pub type JsonField<'a> = (Cow<'a, str>, Json<'a>);
 
 /// The fields allowed at the top level of a line that nests its features.
-const FIELDS: [&str; 7] =
+const TOP_LEVEL_FIELDS: [&str; 7] =
     ["id", "customer", "account", "amount", "first_time_borrower", "shared", "features"];
 
 /// The fields of an application other than its features.
@@ -140,18 +140,19 @@ pub fn parse_application(
 ) -> Result<CreditApplication, LineErrors> {
     let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
     let root = FieldPath::Root;
-    let text = std::str::from_utf8(line)
-        .map_err(|error| line_error(root.error(format!("not UTF-8 after byte {}", error.valid_up_to()))))?;
-    let json = parse(text).map_err(|error| line_error(root.error(error.to_string())))?;
+    let text = std::str::from_utf8(line).map_err(|error| {
+        line_error(root.field_error(format!("not UTF-8 after byte {}", error.valid_up_to())))
+    })?;
+    let json = parse(text).map_err(|error| line_error(root.field_error(error.to_string())))?;
     let Json::Object(fields) = &json else {
-        return Err(line_error(root.error(format!("must be an object, not {}", json.type_name()))));
+        return Err(line_error(root.field_error(format!("must be an object, not {}", json.type_name()))));
     };
     from_fields(fields, number, reader, context)
 }
 
 /// Parses an application from an object's fields, or returns all of its errors.
 pub fn from_fields(
-    fields: &[Field],
+    fields: &[JsonField],
     number: u64,
     reader: &mut FeatureReader,
     context: &ParseContext,
@@ -170,24 +171,24 @@ pub fn from_fields(
         match context.policy.source_of(name) {
             Some(source) if *value != Json::Null => {
                 reader.record_error(name, WrongFeature::MustBeShared(source.name.clone()));
-                reader.put(name, FeatureInput::Missing);
+                reader.add_feature(name, FeatureInput::Missing);
             }
             // A null value is allowed even if a signed record supplies the feature.
-            Some(_) if reader.has(name) => {}
-            Some(_) | None => reader.put(name, feature_input(value)),
+            Some(_) if reader.has_feature(name) => {}
+            Some(_) | None => reader.add_feature(name, feature_input(value)),
         }
     }
-    let features = reader.finish().map_err(|errors| LineErrors::of(number, &errors))?;
+    let features = reader.finish().map_err(|errors| LineErrors::from_invalid_features(number, &errors))?;
     let ApplicationEnvelope { id, customer, account, amount, first_time_borrower, records: _ } = envelope;
     Ok(CreditApplication { id, customer, amount, account, first_time_borrower, features, shared })
 }
 
-fn parse_envelope<'j>(fields: &'j [Field]) -> Result<ApplicationEnvelope<'j>, FieldError> {
+fn parse_envelope<'j>(fields: &'j [JsonField]) -> Result<ApplicationEnvelope<'j>, FieldError> {
     let mut envelope = ApplicationEnvelope::default();
     for (index, (name, value)) in fields.iter().enumerate() {
         let field = FieldPath::Root.field(name);
         if fields[..index].iter().any(|(earlier, _)| earlier == name) {
-            return Err(field.error("is given twice"));
+            return Err(field.field_error("is given twice"));
         }
         match name.as_ref() {
             "features" => {}
@@ -202,10 +203,10 @@ fn parse_envelope<'j>(fields: &'j [Field]) -> Result<ApplicationEnvelope<'j>, Fi
                     .map(|(index, json)| parse_string(json, &field.element(index)))
                     .collect::<Result<_, _>>()?;
                 if envelope.records.len() > SHARED_MAX {
-                    return Err(field.error(format!("at most {SHARED_MAX} records are accepted")));
+                    return Err(field.field_error(format!("at most {SHARED_MAX} records are accepted")));
                 }
             }
-            _ => return Err(unknown_field(&field, &FIELDS)),
+            _ => return Err(unknown_field(&field, &TOP_LEVEL_FIELDS)),
         }
     }
     Ok(envelope)
@@ -222,14 +223,14 @@ fn apply_shared_records(
     }
     let path = FieldPath::Root.field("shared");
     let Some(customer) = envelope.customer.as_deref().or(envelope.id.as_deref()) else {
-        return Err(path.error("requires the customer that the signed records refer to"));
+        return Err(path.field_error("requires the customer that the signed records refer to"));
     };
     let now = (context.decided_at)(envelope.id.as_deref());
     let verification = (context.policy.sources.as_slice(), customer, now);
     let records = envelope.records.iter().enumerate();
     let take = |(index, record): (usize, &&str)| {
         verify_record(record, verification, reader)
-            .map_err(|error| path.element(index).error(error.to_string()))
+            .map_err(|error| path.element(index).field_error(error.to_string()))
     };
     records.map(take).collect()
 }
@@ -240,7 +241,7 @@ fn parse_external_id(value: &Json, field: &FieldPath) -> Result<String, FieldErr
         Json::Text(text) if !text.is_empty() => Ok(text.to_string()),
         Json::Number(digits) => Ok((*digits).to_owned()),
         Json::Text(_) | Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(field.error("must be a non-empty string or a number"))
+            Err(field.field_error("must be a non-empty string or a number"))
         }
     }
 }
@@ -251,6 +252,6 @@ fn parse_amount(value: &Json, field: &FieldPath) -> Result<Money, FieldError> {
     if is_valid {
         Ok(amount)
     } else {
-        Err(field.error("must be greater than 0 and within the maximum loan principal"))
+        Err(field.field_error("must be greater than 0 and within the maximum loan principal"))
     }
 }

@@ -17,7 +17,9 @@ use fen_book::loan::product::{ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Reply};
 use fen_connection::{Connection, report_query};
-use fen_credit::{Cause, Decider, Decision, ModelScale, PolicyOutcome, Request, Scratch};
+use fen_credit::{
+    Decider, Decision, DecisionRequest, ModelScale, OutcomeCause, PolicyOutcome, ScorerScratch,
+};
 use fen_json::decisions::DecisionResponse;
 use fen_ledger::Body;
 use fen_terms::{Money, Rate};
@@ -71,12 +73,12 @@ pub struct RecordedDecision {
     /// The status returned by the ledger, if decisions are recorded.
     pub recorded: Option<AgreementStatus>,
     /// The disbursement, if a loan was approved and submitted.
-    pub disbursement: Option<Disbursement>,
+    pub disbursement: Option<DisbursementResult>,
 }
 
 /// The result of disbursing an approved loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Disbursement {
+pub struct DisbursementResult {
     /// `created`, `exists` if it was already disbursed, or the reason for rejection.
     pub status: LoanStatus,
     /// The id of the loan.
@@ -85,7 +87,7 @@ pub struct Disbursement {
     pub event_id: u128,
 }
 
-impl Disbursement {
+impl DisbursementResult {
     /// Returns whether the borrower has received the money.
     pub fn is_disbursed(&self) -> bool {
         matches!(self.status, LoanStatus::Created | LoanStatus::Exists)
@@ -101,15 +103,15 @@ impl RecordedDecision {
     /// Returns whether the ledger fully executed the decision.
     pub fn is_fully_executed(&self) -> bool {
         self.recorded.is_none_or(is_recorded)
-            && self.disbursement.as_ref().is_none_or(Disbursement::is_disbursed)
+            && self.disbursement.as_ref().is_none_or(DisbursementResult::is_disbursed)
     }
 }
 
-fn amount_of(money: Option<Money>) -> Amount {
+fn to_amount_or_zero(money: Option<Money>) -> Amount {
     Amount::new(money.unwrap_or_default().get())
 }
 
-fn outcome_of(outcome: PolicyOutcome) -> DecisionOutcome {
+fn to_decision_outcome(outcome: PolicyOutcome) -> DecisionOutcome {
     match outcome {
         PolicyOutcome::Approve => DecisionOutcome::Approve,
         PolicyOutcome::Refer => DecisionOutcome::Refer,
@@ -117,18 +119,18 @@ fn outcome_of(outcome: PolicyOutcome) -> DecisionOutcome {
     }
 }
 
-fn cause_of(cause: Cause) -> DecisionCause {
+fn to_decision_cause(cause: OutcomeCause) -> DecisionCause {
     match cause {
-        Cause::Score => DecisionCause::Score,
-        Cause::Stopped => DecisionCause::Stopped,
-        Cause::Unseen => DecisionCause::Unseen,
-        Cause::AboveLimit => DecisionCause::AboveLimit,
-        Cause::AboveAutomatic => DecisionCause::AboveAutomatic,
-        Cause::Sandbox => DecisionCause::Sandbox,
+        OutcomeCause::Score => DecisionCause::Score,
+        OutcomeCause::Stopped => DecisionCause::Stopped,
+        OutcomeCause::Unseen => DecisionCause::Unseen,
+        OutcomeCause::AboveLimit => DecisionCause::AboveLimit,
+        OutcomeCause::AboveAutomatic => DecisionCause::AboveAutomatic,
+        OutcomeCause::Sandbox => DecisionCause::Sandbox,
     }
 }
 
-fn scale_of(scale: ModelScale) -> ScoreScale {
+fn to_score_scale(scale: ModelScale) -> ScoreScale {
     match scale {
         ModelScale::Probability => ScoreScale::Probability,
         ModelScale::Points => ScoreScale::Points,
@@ -141,7 +143,7 @@ impl DecisionRecorder<'_> {
     ///
     /// # Errors
     /// Returns an error if the ledger does not respond.
-    pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, CommandError> {
+    pub fn find_decision(&self, id: &str) -> Result<Option<StoredDecision>, CommandError> {
         let found = self
             .connection
             .run_report(report_query::Decisions(vec![CreditApplication::derive_id(id, "decision")]))?
@@ -163,12 +165,12 @@ impl DecisionRecorder<'_> {
     /// Decides an application and records the decision. If the ledger reports that the sandbox is full, the
     /// application is referred for manual review. An application that was decided earlier is decided again
     /// under the conditions of that time.
-    pub(super) fn decide<'d>(
+    pub(super) fn decide_and_record<'d>(
         &self,
         (case, id): (&CreditApplication, &str),
         decider: &'d Decider,
-        request: &Request,
-        scratch: &mut Scratch,
+        request: &DecisionRequest,
+        scratch: &mut ScorerScratch,
     ) -> Result<(Decision<'d>, RecordedDecision), CommandError> {
         // The stop switch also holds back disbursements that were approved before it was set.
         let product = self.product.filter(|_| !request.is_stopped);
@@ -177,9 +179,9 @@ impl DecisionRecorder<'_> {
         let decision = decider.decide(request, scratch);
         let result = submit(&decision)?;
         let retry_request = if result.recorded == Some(AgreementStatus::ExceedsSandbox) {
-            Some(Request { is_sandbox_full: true, ..*request })
+            Some(DecisionRequest { is_sandbox_full: true, ..*request })
         } else if result.recorded == Some(AgreementStatus::ExistsWithDifferentDecision) {
-            self.find(id)?.map(|stored| stored.original_request(request))
+            self.find_decision(id)?.map(|stored| stored.original_request(request))
         } else {
             None
         };
@@ -216,7 +218,7 @@ impl DecisionRecorder<'_> {
         let recorded = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
         Ok(RecordedDecision {
             recorded: Some(recorded),
-            disbursement: Some(Disbursement { status, loan_id, event_id }),
+            disbursement: Some(DisbursementResult { status, loan_id, event_id }),
         })
     }
 
@@ -245,13 +247,13 @@ impl DecisionRecorder<'_> {
             policy: decision.policy.get(),
             features: decision.features.get(),
             hash: decision.hash().get(),
-            outcome: outcome_of(decision.outcome),
-            cause: cause_of(decision.cause),
-            scale: scale_of(decision.scale),
+            outcome: to_decision_outcome(decision.outcome),
+            cause: to_decision_cause(decision.cause),
+            scale: to_score_scale(decision.scale),
             score: Score::new(decision.score.get()),
             ledger: LedgerCode::new(policy.currency.number()),
-            amount: amount_of(case.amount),
-            limit: amount_of(decision.limit),
+            amount: to_amount_or_zero(case.amount),
+            limit: to_amount_or_zero(decision.limit),
             annual_rate: decision.annual_rate,
             periods: decision.periods,
             shared: shared
@@ -259,7 +261,8 @@ impl DecisionRecorder<'_> {
                 .collect(),
             sandbox: policy.sandbox.map(|sandbox| {
                 // Each shard counts the approvals of its own customers against an equal share of the sandbox.
-                let shards = u32::try_from(self.connection.shards().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
+                let shards =
+                    u32::try_from(self.connection.shard_count().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
                 Sandbox {
                     approvals: sandbox.approvals / shards,
                     amount: Amount::new(sandbox.amount.get() / u128::from(shards)),
@@ -306,8 +309,12 @@ fn disbursement_command(
 
 impl StoredDecision {
     /// Reconstructs the original request, with the same switch settings.
-    pub fn original_request<'r>(&self, request: &Request<'r>) -> Request<'r> {
-        Request { is_stopped: self.cause == "stopped", is_sandbox_full: self.cause == "sandbox", ..*request }
+    pub fn original_request<'r>(&self, request: &DecisionRequest<'r>) -> DecisionRequest<'r> {
+        DecisionRequest {
+            is_stopped: self.cause == "stopped",
+            is_sandbox_full: self.cause == "sandbox",
+            ..*request
+        }
     }
 }
 
@@ -327,7 +334,7 @@ mod tests {
     use std::path::Path;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    const POLICY: &[u8] = br#"
+    const SAMPLE_POLICY: &[u8] = br#"
 ledger = 156
 model = "card.toml"
 automatic_up_to = "20000000"
@@ -340,7 +347,7 @@ limit = "20000000"
 annual_rate = "9.6"
 periods = 12
 "#;
-    const SCORECARD: &[u8] = br#"
+    const SAMPLE_SCORECARD: &[u8] = br#"
 [scorecard]
 base = 0
 [[characteristic]]
@@ -364,12 +371,12 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
             self.1.fetch_add(1, Ordering::Relaxed);
             self.0.execute_line(line)
         }
-        fn shards(&self) -> Option<usize> {
+        fn shard_count(&self) -> Option<usize> {
             None
         }
     }
 
-    fn connection() -> CountingConnection {
+    fn test_connection() -> CountingConnection {
         let ledger = Ledger::in_memory(fen_book::Timestamp::new(1_577_836_800_000_000_000));
         let account = Account {
             id: AccountId::new(5),
@@ -392,8 +399,9 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
 
     #[test]
     fn loan_is_decided_and_disbursed_in_one_request() {
-        let connection = connection();
-        let decider = Decider::new(Policy::read(POLICY).unwrap(), |_| Model::read(SCORECARD)).unwrap();
+        let connection = test_connection();
+        let decider =
+            Decider::new(Policy::read(SAMPLE_POLICY).unwrap(), |_| Model::read(SAMPLE_SCORECARD)).unwrap();
         let service = DecisionService::new(
             decider,
             Path::new(""),
@@ -406,7 +414,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
                 r#"{{"id": "A-{income}", "account": 5, "amount": "100000", "features": {{"income": {income}}}}}"#
             );
             let case = parse_application(line.as_bytes(), 1, &mut reader, &context).unwrap();
-            let (decision, result) = service.decide(&case, &mut Scratch::default()).unwrap();
+            let (decision, result) = service.decide(&case, &mut ScorerScratch::default()).unwrap();
             (decision.outcome, result, connection.1.swap(0, Ordering::Relaxed))
         };
         for recorded in [AgreementStatus::Created, AgreementStatus::Exists] {

@@ -3,7 +3,7 @@
 use fen_book::payment_files::BatchStatus;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::LedgerError;
-use fen_payments::repeats::Duplicates;
+use fen_payments::repeats::DuplicateReport;
 use fen_payments::report::ReportError;
 use fen_payments::run::RunError;
 use thiserror::Error;
@@ -16,7 +16,7 @@ pub enum PaymentFilesError {
     Store(#[from] FileStoreError),
     /// The file repeats payments of earlier files, and that has not been confirmed.
     #[error("{} items were paid by an earlier file", .0.count)]
-    Repeats(Duplicates),
+    Repeats(DuplicateReport),
     /// The registry rejected the command.
     #[error("{0}")]
     Rejected(BatchStatus),

@@ -40,8 +40,8 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the file is not stored locally or cannot be read.
-    pub fn parties(&self, entry: &BatchEntry) -> Result<FileParties, PaymentFilesError> {
-        let stored = self.store.find(entry)?;
+    pub fn totals_by_party(&self, entry: &BatchEntry) -> Result<FileParties, PaymentFilesError> {
+        let stored = self.store.open_entry(entry)?;
         let mut source = stored.open_items()?;
         let (mut payers, mut payees) = (HashMap::new(), HashMap::new());
         while let Some(element) = source.next_element().map_err(FileStoreError::from)? {

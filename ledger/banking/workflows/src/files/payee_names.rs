@@ -47,7 +47,7 @@ impl PaymentFiles<'_> {
     /// # Errors
     /// Returns an error if the file is not stored locally or cannot be read.
     pub fn named_payees(&self, entry: &BatchEntry) -> Result<NamedPayees, PaymentFilesError> {
-        let stored = self.store.find(entry)?;
+        let stored = self.store.open_entry(entry)?;
         let mut source = stored.open_items()?;
         Ok(collect_named_payees(source.as_mut())?)
     }

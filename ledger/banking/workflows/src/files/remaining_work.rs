@@ -20,7 +20,7 @@ pub fn is_runnable(entry: &BatchEntry) -> bool {
 pub(super) fn needs_outcome_fetch(store: &FileStore, entry: &BatchEntry) -> Result<bool, FileStoreError> {
     match entry.state {
         BatchState::Cancelled => Ok(entry.file.acceptance != Acceptance::Held),
-        BatchState::Done => Ok(!store.find(entry)?.has_outcomes(entry)?),
+        BatchState::Done => Ok(!store.open_entry(entry)?.has_outcomes(entry)?),
         BatchState::AwaitsRelease
         | BatchState::GoesOn
         | BatchState::Waits

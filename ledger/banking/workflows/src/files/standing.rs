@@ -21,7 +21,7 @@ impl PaymentFiles<'_> {
         loaded_rules: &LoadedRules,
         recurring: &Recurrence,
     ) -> Result<RegistrationSummary, PaymentFilesError> {
-        let today = self.business_date()?.unwrap_or_else(|| loaded_rules.now().0);
+        let today = self.business_date()?.unwrap_or_else(|| loaded_rules.local_day_and_minute().0);
         let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
         let (file, schedule) = ((file, &loaded_rules.rules), (recurring, today));
         let created = standing::register_standing_instructions(

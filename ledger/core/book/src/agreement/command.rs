@@ -76,7 +76,7 @@ pub struct Correction {
 
 impl Correction {
     /// Returns the total amount that the correction moves, regardless of direction.
-    pub(crate) const fn gross(self) -> u128 {
+    pub(crate) const fn gross_amount(self) -> u128 {
         self.interest.unsigned_abs().saturating_add(self.tax.unsigned_abs())
     }
 }
@@ -430,7 +430,7 @@ impl FieldWriter {
             }
             AgreementAction::Receivable(operation) => {
                 self.u8(TAG_RECEIVABLE_OPERATION);
-                self.receivable(operation);
+                self.receivable_order(operation);
             }
             AgreementAction::Decide(decision) => {
                 self.u8(TAG_RECORD_CREDIT_DECISION);
@@ -455,7 +455,7 @@ impl FieldWriter {
             }
             AgreementAction::Microfinance(action) => {
                 self.u8(TAG_MICROFINANCE_OPERATION);
-                self.microfinance(action);
+                self.microfinance_action(action);
             }
             AgreementAction::EndSweep => self.u8(TAG_END_SWEEP),
             AgreementAction::Reactivate => self.u8(TAG_REACTIVATE_ACCOUNT),

@@ -19,12 +19,12 @@ pub struct DecidedLoan {
 impl FieldWriter {
     pub(crate) fn decided_loan(&mut self, loan: &DecidedLoan) {
         self.credit_decision(&loan.decision);
-        self.order(&loan.order);
+        self.loan_order(&loan.order);
     }
 }
 
 impl FieldReader<'_> {
     pub(crate) fn decided_loan(&mut self) -> Option<DecidedLoan> {
-        Some(DecidedLoan { decision: self.credit_decision()?, order: self.order()? })
+        Some(DecidedLoan { decision: self.credit_decision()?, order: self.loan_order()? })
     }
 }

@@ -63,7 +63,7 @@ impl Book {
                     self.apply_microfinance(operation, action, previous_timestamp, prefetch)
                 }
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
-                AgreementAction::Reactivate => self.reactivate(operation.account_id),
+                AgreementAction::Reactivate => self.reactivate_dormant_account(operation.account_id),
                 AgreementAction::Collections(order) => {
                     self.apply_collection_order(operation.account_id, order)
                 }

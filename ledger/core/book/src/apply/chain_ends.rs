@@ -98,7 +98,7 @@ fn precheck_chain_end(
     if flags != TransferFlags::POST_PENDING_TRANSFER && flags != TransferFlags::VOID_PENDING_TRANSFER {
         return Some(reject(CreateTransferStatus::FlagsAreMutuallyExclusive, timestamp));
     }
-    let existing = view.record(event.id)?;
+    let existing = view.find_record(event.id)?;
     let reject_with = |status| Some(reject(status, timestamp));
     if existing.flags.contains(TransferFlags::BURNED) {
         return reject_with(CreateTransferStatus::IdAlreadyFailed);
@@ -107,7 +107,7 @@ fn precheck_chain_end(
         return reject_with(CreateTransferStatus::ExistsWithDifferentFlags);
     }
     let id_range = event.id.get()..event.id.get().saturating_add(u128::try_from(EVENTS_MAX).unwrap_or(0));
-    let is_resolved_by_event = match view.resolution(event.pending_id) {
+    let is_resolved_by_event = match view.resolving_transfer(event.pending_id) {
         Some(resolution) => id_range.contains(&resolution.id.get()),
         None => false,
     };

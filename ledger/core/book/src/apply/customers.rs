@@ -5,7 +5,7 @@ use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
 use crate::customer::{Customer, CustomerRecord, CustomerState, loan_debt_of};
 use crate::home::{Home, home};
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::quantity::{AccountId, AccountSlot};
 
 impl Book {
@@ -22,7 +22,7 @@ impl Book {
         }
         let since = self.tail.last_transfer_timestamp();
         let customers = &mut self.purposes.customers.by_number;
-        let entry = customers.entry(customer(account_id)).or_insert_with(|| Customer::new(record));
+        let entry = customers.entry(customer_id_of(account_id)).or_insert_with(|| Customer::new(record));
         let is_new = entry.accounts.insert(slot);
         if is_new && behaviour.tracks_customer_record_changes() {
             entry.since.insert(slot, since);
@@ -56,14 +56,14 @@ impl Book {
             if !account.debits_pending.is_zero() || !account.credits_pending.is_zero() {
                 return Some(Status::CustomerHasAReservation);
             }
-            let deposit = self.deposits.of_account(slot);
+            let deposit = self.deposits.index_of_account(slot);
             if deposit.is_some_and(|index| self.deposits.record(index).is_open()) {
                 return Some(Status::CustomerHasADeposit);
             }
             let lent = loan_debt_of(account_id, account.ledger, (&self.accounts, &self.loans));
             if lent != 0
                 || self.microfinance.is_owed_by(slot)
-                || self.loans.register.has_unsettled(customer(account_id))
+                || self.loans.register.has_unsettled(customer_id_of(account_id))
             {
                 return Some(Status::CustomerHasALoan);
             }
@@ -71,7 +71,7 @@ impl Book {
             let is_party = |index: u32| {
                 let claim = self.receivables.claim(index);
                 claim.outstanding > 0
-                    && (claim.debtor == account.id || self.receivables.held_by(index, account.id) > 0)
+                    && (claim.debtor == account.id || self.receivables.amount_held_by(index, account.id) > 0)
             };
             if claims.into_iter().any(is_party) {
                 return Some(Status::CustomerHasAReceivable);

@@ -55,7 +55,7 @@ impl Book {
         decision: &CreditDecision,
         timestamp: Timestamp,
     ) -> Status {
-        let day = self.day_of(timestamp);
+        let day = self.business_day_number(timestamp);
         match self.plan_decision(account, decision, day) {
             Ok(()) => {
                 self.decisions.insert(account, decision, (timestamp, day));
@@ -89,7 +89,7 @@ impl Book {
         if !self.decisions.has_capacity(decision) {
             return Err(Status::TooManyModels);
         }
-        if !is_within_sandbox_limits(self.decisions.model(decision), decision, day) {
+        if !is_within_sandbox_limits(self.decisions.model_for_decision(decision), decision, day) {
             return Err(Status::ExceedsSandbox);
         }
         Ok(())
@@ -114,14 +114,14 @@ impl Book {
         if self.decisions.is_withdrawn(consent) {
             return Status::Exists;
         }
-        let day = self.day_of(timestamp);
+        let day = self.business_day_number(timestamp);
         self.decisions.record_consent_withdrawal(account, consent, (timestamp, day));
         Status::Created
     }
 
     /// Returns the business date, or the date of the timestamp if there is none yet, in days since
     /// 1970-01-01.
-    fn day_of(&self, timestamp: Timestamp) -> i32 {
+    fn business_day_number(&self, timestamp: Timestamp) -> i32 {
         let day_of_timestamp = || {
             i32::try_from(timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or_default())
                 .unwrap_or_default()

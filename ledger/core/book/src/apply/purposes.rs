@@ -8,7 +8,7 @@ use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
 use crate::day_end_item::DayEndItem;
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::prefetch::Prefetch;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, RemainderPayment};
@@ -195,7 +195,7 @@ impl Book {
             self.purposes.customers.record_change(change);
         }
         if self.purposes.get(change.slot).is_some() {
-            self.purposes.update_restrictions(change.slot, |agreements| agreements.record(change));
+            self.purposes.update_restrictions(change.slot, |agreements| agreements.record_spending(change));
         }
     }
 
@@ -212,7 +212,7 @@ impl Book {
             account: id,
             slot: payer,
             ledger,
-            is_to_others: customer(id) != customer(payee),
+            is_to_others: customer_id_of(id) != customer_id_of(payee),
             today,
             paid: Some(amount.get()),
             returned: 0,

@@ -37,13 +37,13 @@ impl Book {
 
     fn quarantine_item(&mut self, item: DayEndItem) {
         match item {
-            DayEndItem::Loan(slot) => self.loans.unschedule(slot),
+            DayEndItem::Loan(slot) => self.loans.unschedule_day_end(slot),
             DayEndItem::Deposit(index) => {
-                self.deposits.wake_on(index, None);
+                self.deposits.set_wake_day(index, None);
                 self.deposits.set_dormancy_check(index, None);
                 self.deposits.sweeps.remove(index);
             }
-            DayEndItem::Receivable(index) => self.receivables.wake_on(index, None),
+            DayEndItem::Receivable(index) => self.receivables.set_wake_day(index, None),
             DayEndItem::Rule(slot) => {
                 self.purposes.update_restrictions(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {

@@ -80,22 +80,22 @@ impl AllLoans<'_> {
                 (record.id, record.principal_towards_limits())
             }
             LoanLocation::Takings(key) => {
-                (self.microfinance.loan(key).id, self.microfinance.loan(key).principal())
+                (self.microfinance.loan(key).id, self.microfinance.loan(key).carrying_principal())
             }
         }
     }
 
     #[inline]
-    pub(super) fn product(self, loan: LoanLocation) -> ProductId {
+    pub(super) fn product_id(self, loan: LoanLocation) -> ProductId {
         match loan {
             LoanLocation::Scheduled(slot) => self.loans.register.agreement(slot).product_id,
             LoanLocation::Takings(key) => self.microfinance.loan(key).product_id,
         }
     }
 
-    pub(super) fn account(self, loan: LoanLocation) -> AccountSlot {
+    pub(super) fn account_slot(self, loan: LoanLocation) -> AccountSlot {
         match loan {
-            LoanLocation::Scheduled(slot) => self.loans.register.account(slot),
+            LoanLocation::Scheduled(slot) => self.loans.register.account_slot(slot),
             LoanLocation::Takings((account, _)) => account,
         }
     }
@@ -127,7 +127,7 @@ impl AllLoans<'_> {
 pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerformance {
     let holding = match loan.repaid_at_write_off {
         Some(_) => PortfolioStatus::WrittenOff,
-        None if loan.owed().is_positive() => PortfolioStatus::Open,
+        None if loan.amount_owed().is_positive() => PortfolioStatus::Open,
         None => PortfolioStatus::Repaid,
     };
     let (overdue, days) =

@@ -184,7 +184,7 @@ struct ProductTallyWriter<'a> {
 }
 
 impl ProductTallyWriter<'_> {
-    fn add(&mut self, team: u16, (measure, detail): (Measure, i32), loans: i64, amount: i128) {
+    fn add_to_measure(&mut self, team: u16, (measure, detail): (Measure, i32), loans: i64, amount: i128) {
         if loans != 0 || amount != 0 {
             self.tallies
                 .entry((self.product, team, measure, detail))
@@ -203,7 +203,7 @@ impl ProductTallyWriter<'_> {
         ];
         for (measure, detail, applies) in measures {
             if applies {
-                self.add(now.team, (measure, detail), 1, now.principal.into());
+                self.add_to_measure(now.team, (measure, detail), 1, now.principal.into());
             }
         }
     }
@@ -215,24 +215,29 @@ impl ProductTallyWriter<'_> {
         loan: &LoanPerformance,
     ) {
         let change = |now: u64, before: u64| i128::from(now).saturating_sub(before.into());
-        self.add(now.team, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
-        self.add(
+        self.add_to_measure(now.team, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
+        self.add_to_measure(
             now.team,
             (Measure::WrittenOff, 0),
             0,
             now.written_off_principal().saturating_sub(before.written_off_principal()),
         );
         if before.state <= STATE_REPAID || now.state <= STATE_REPAID {
-            self.add(now.team, (Measure::Collected, 0), 0, change(now.collected, before.collected));
+            self.add_to_measure(
+                now.team,
+                (Measure::Collected, 0),
+                0,
+                change(now.collected, before.collected),
+            );
         }
         // A loan that is repaid early has nothing to collect later, so its remaining instalments count now.
         let was_undrawn = before.drawn == 0;
         if was_undrawn || !before.has_left_portfolio() || !now.has_left_portfolio() {
-            self.add(now.team, (Measure::Due, 0), 0, (loan.due + loan.due_later).get());
+            self.add_to_measure(now.team, (Measure::Due, 0), 0, (loan.due + loan.due_later).get());
         }
         if before.month != 0 && !before.has_left_portfolio() {
             let detail = i32::from(before.state).saturating_mul(16).saturating_add(now.state.into());
-            self.add(now.team, (Measure::Roll, detail), 1, before.principal.into());
+            self.add_to_measure(now.team, (Measure::Roll, detail), 1, before.principal.into());
         }
     }
 
@@ -248,8 +253,8 @@ impl ProductTallyWriter<'_> {
             let (team, vintage, drawn, lost) = share(record);
             if drawn > 0 {
                 let signed = |amount: i128| amount.saturating_mul(sign.into());
-                self.add(team, (Measure::VintageDisbursed, vintage), sign, signed(drawn.into()));
-                self.add(team, (Measure::VintageWrittenOff, vintage), 0, signed(lost));
+                self.add_to_measure(team, (Measure::VintageDisbursed, vintage), sign, signed(drawn.into()));
+                self.add_to_measure(team, (Measure::VintageWrittenOff, vintage), 0, signed(lost));
             }
         }
     }
@@ -266,15 +271,17 @@ impl ReportingMonth {
         tallies: &mut MonthlyLoanTotals,
     ) -> Option<CollectionCaseRecord> {
         let loans = book.loans;
-        if before.has_ended() && self.began_at.is_some_and(|began_at| loans.changed_at(slot) <= began_at) {
+        if before.has_ended()
+            && self.began_at.is_some_and(|began_at| loans.last_command_timestamp(slot) <= began_at)
+        {
             return None;
         }
         let loan = loans.performance(slot, (self.first, self.as_of), book.accounts)?;
         let has_baseline = before.month != 0
             || loan.first_drawn_on.is_none_or(|day| day >= self.first)
-            || self.began_at.is_some_and(|began_at| loans.opened_at(slot) > began_at);
+            || self.began_at.is_some_and(|began_at| loans.first_command_timestamp(slot) > began_at);
         let contribution = ProductTallyWriter { tallies, product: loans.register.agreement(slot).product_id };
-        Some(self.add(contribution, &loan, before, has_baseline))
+        Some(self.tally_loan_performance(contribution, &loan, before, has_baseline))
     }
 
     /// Adds a takings loan to the month's totals, and returns its record with the figures of this month. A
@@ -293,10 +300,13 @@ impl ReportingMonth {
         }
         performance.due = billed - before.billed;
         let contribution = ProductTallyWriter { tallies, product: loan.product_id };
-        TakingsLoanCaseRecord { case: self.add(contribution, &performance, &before.case, true), billed }
+        TakingsLoanCaseRecord {
+            case: self.tally_loan_performance(contribution, &performance, &before.case, true),
+            billed,
+        }
     }
 
-    fn add(
+    fn tally_loan_performance(
         &self,
         mut contribution: ProductTallyWriter<'_>,
         loan: &LoanPerformance,

@@ -24,7 +24,9 @@ impl MonthEndPass {
         slot: LoanSlot,
         record: &CollectionCaseRecord,
     ) -> Option<CollectionCaseRecord> {
-        if record.month == month_number(self.month.first) || book.loans.changed_at(slot) > self.ended_at {
+        if record.month == month_number(self.month.first)
+            || book.loans.last_command_timestamp(slot) > self.ended_at
+        {
             return None;
         }
         self.month.add_scheduled_loan_to_totals(book, slot, record, &mut self.tallies)
@@ -54,12 +56,12 @@ impl CollectionCaseRegister {
     }
 
     fn record_loan_month_end(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
-        let before = self.record(LoanLocation::Scheduled(slot));
+        let before = self.case_record(LoanLocation::Scheduled(slot));
         let Some(now) = self.pass.as_mut().and_then(|pass| pass.add_loan_to_totals(book, slot, &before))
         else {
             return;
         };
-        self.store(LoanLocation::Scheduled(slot), now);
+        self.store_case_record(LoanLocation::Scheduled(slot), now);
         self.forget_settled_promises(book.loans.register.record(slot).id, &now);
     }
 
@@ -159,7 +161,7 @@ impl CollectionCaseRegister {
                 promise.state = if is_kept { PromiseState::Kept } else { PromiseState::Broken };
             }
             // No later month-end visits a loan that has already left the portfolio.
-            if self.record(found).has_ended() && book.first_unpaid_on(found).is_none() {
+            if self.case_record(found).has_ended() && book.first_unpaid_on(found).is_none() {
                 self.promises.remove(&loan_id);
             }
         }

@@ -151,7 +151,7 @@ impl CollectionTables {
 impl CollectionCaseRegister {
     /// Returns the case record of a loan.
     #[inline]
-    pub(super) fn record(&self, loan: LoanLocation) -> CollectionCaseRecord {
+    pub(super) fn case_record(&self, loan: LoanLocation) -> CollectionCaseRecord {
         match loan {
             LoanLocation::Scheduled(slot) if to_usize(slot) < self.records.len() => {
                 self.records.read(to_usize(slot))
@@ -163,7 +163,7 @@ impl CollectionCaseRegister {
         }
     }
 
-    pub(super) fn store(&mut self, loan: LoanLocation, record: CollectionCaseRecord) {
+    pub(super) fn store_case_record(&mut self, loan: LoanLocation, record: CollectionCaseRecord) {
         match loan {
             LoanLocation::Scheduled(slot) => {
                 while self.records.len() <= to_usize(slot) {
@@ -208,10 +208,10 @@ impl CollectionCaseRegister {
         order: &CollectionCaseOperation,
     ) -> Status {
         let Some(account) = book.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let Some(loan) = book.find(order.loan_id).filter(|loan| book.account(*loan) == account) else {
+        let Some(loan) = book.find(order.loan_id).filter(|loan| book.account_slot(*loan) == account) else {
             return Status::AccountHasNoSuchLoan;
         };
-        let (mut record, today) = (self.record(loan), book.loans.today());
+        let (mut record, today) = (self.case_record(loan), book.loans.today());
         match &order.act {
             CollectionAction::Assign { officer, branch } => {
                 let current = self.officer_and_branch(record.team);
@@ -240,7 +240,7 @@ impl CollectionCaseRegister {
                 record.reminders = record.reminders.saturating_add(1);
             }
         }
-        self.store(loan, record);
+        self.store_case_record(loan, record);
         Status::Created
     }
 

@@ -40,8 +40,11 @@ impl CollectionCaseRegister {
                 index = records.next_resident(index, case);
             }
             let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
-            let has_changed = |began_at| records.is_resident(index) && loans.changed_at(slot) > began_at;
-            if !self.record(LoanLocation::Scheduled(slot)).has_ended() || began_at.is_some_and(has_changed) {
+            let has_changed =
+                |began_at| records.is_resident(index) && loans.last_command_timestamp(slot) > began_at;
+            if !self.case_record(LoanLocation::Scheduled(slot)).has_ended()
+                || began_at.is_some_and(has_changed)
+            {
                 return Some(slot);
             }
             index = index.saturating_add(1);

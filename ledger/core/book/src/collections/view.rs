@@ -234,8 +234,8 @@ impl<'a> CollectionsView<'a> {
 
     #[inline]
     fn is_selected(self, selection: &ScanFilter<'_>, loan: LoanLocation) -> bool {
-        (selection.product_ids.is_none() || selection.has_product(self.book.product(loan)))
-            && (selection.teams.is_none() || selection.has_team(self.register.record(loan).team))
+        (selection.product_ids.is_none() || selection.has_product(self.book.product_id(loan)))
+            && (selection.teams.is_none() || selection.has_team(self.register.case_record(loan).team))
     }
 
     /// Returns the case of a loan, if the loan exists.
@@ -245,16 +245,16 @@ impl<'a> CollectionsView<'a> {
 
     fn case_at(self, found: LoanLocation) -> Option<LoanCollectionCase> {
         let (today, (loan_id, _)) = (self.book.loans.today(), self.book.id_and_principal(found));
-        let (loan, record) = (self.book.performance(found)?, self.register.record(found));
+        let (loan, record) = (self.book.performance(found)?, self.register.case_record(found));
         let (officer, branch) = self.register.officer_and_branch(record.team);
-        let product_id = self.book.product(found);
+        let product_id = self.book.product_id(found);
         let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
             open.count_payments(loan.paid);
         }
         Some(LoanCollectionCase {
             loan_id,
-            account_id: self.book.accounts.get(self.book.account(found)).id,
+            account_id: self.book.accounts.get(self.book.account_slot(found)).id,
             product_id,
             ledger: self.book.loans.product(product_id)?.ledger,
             officer: officer.to_owned(),
@@ -279,7 +279,7 @@ impl<'a> CollectionsView<'a> {
     ) -> CasePage {
         let today = self.book.loans.today();
         let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
-        self.page(filter, (after, limit), |loan| {
+        self.select_case_page(filter, (after, limit), |loan| {
             let OpenLoan { id, principal, first_unpaid_on: since, .. } = loan;
             let is_listed = days.contains(&i64::from(since.days_until(today)))
                 && principal.get() >= i128::from(overdue.amount_min);
@@ -300,7 +300,7 @@ impl<'a> CollectionsView<'a> {
     ) -> CasePage {
         let today = self.book.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
-        self.page(filter, (after, limit), |loan| {
+        self.select_case_page(filter, (after, limit), |loan| {
             let mut due_on = loan.first_unpaid_on;
             // A takings loan's sales may already have covered its next minimum.
             if due_on < today || matches!(loan.at, LoanLocation::Takings(_)) {
@@ -310,7 +310,7 @@ impl<'a> CollectionsView<'a> {
         })
     }
 
-    fn page(
+    fn select_case_page(
         self,
         filter: &LoanFilter,
         (after, limit): (Option<ListCursor>, usize),
@@ -415,7 +415,7 @@ impl<'a> CollectionsView<'a> {
                 let loan = LoanLocation::Scheduled(slot);
                 if self.is_selected(selection, loan) {
                     measured.extend(
-                        pass.add_loan_to_totals(book, slot, &self.register.record(loan))
+                        pass.add_loan_to_totals(book, slot, &self.register.case_record(loan))
                             .map(|now| (slot, now)),
                     );
                 }
@@ -429,7 +429,8 @@ impl<'a> CollectionsView<'a> {
         for loan in loans.take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan)) {
             match loan {
                 LoanLocation::Scheduled(slot) => {
-                    let before = measured.get(&slot).copied().unwrap_or_else(|| self.register.record(loan));
+                    let before =
+                        measured.get(&slot).copied().unwrap_or_else(|| self.register.case_record(loan));
                     month.add_scheduled_loan_to_totals(book, slot, &before, &mut current);
                 }
                 LoanLocation::Takings(key) => {

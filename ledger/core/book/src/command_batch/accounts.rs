@@ -31,7 +31,7 @@ pub(super) fn check_envelope(
         event_imported: account.flags.contains(AccountFlags::IMPORTED),
         timestamp: account.timestamp,
     };
-    origin.check(timestamps, &ENVELOPE_REJECTIONS)
+    origin.first_violation(timestamps, &ENVELOPE_REJECTIONS)
 }
 
 impl BatchProcessor for AccountBatch {

@@ -24,7 +24,7 @@ pub(super) struct EnvelopeStatuses<S> {
 impl ImportFields {
     /// Returns the status of the first violated rule, if any.
     #[inline]
-    pub(super) fn check<S: Copy>(
+    pub(super) fn first_violation<S: Copy>(
         self,
         timestamps: BatchTimestamps,
         statuses: &EnvelopeStatuses<S>,

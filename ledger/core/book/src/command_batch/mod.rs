@@ -27,14 +27,14 @@ pub(crate) struct BatchTimestamps {
 }
 
 impl BatchTimestamps {
-    fn of(count: usize, per_event: u64, last: Timestamp) -> Self {
+    fn ending_at(count: usize, per_event: u64, last: Timestamp) -> Self {
         let total = u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(per_event);
         Self { first: last.get().saturating_sub(total).saturating_add(1), per_event, last }
     }
 
     /// Returns the first timestamp of event `index`.
     #[inline]
-    pub(crate) fn at(self, index: usize) -> Timestamp {
+    pub(crate) fn for_event(self, index: usize) -> Timestamp {
         let before = u64::try_from(index).unwrap_or(u64::MAX).saturating_mul(self.per_event);
         Timestamp::new(self.first.saturating_add(before))
     }
@@ -52,7 +52,7 @@ pub(crate) struct EventPosition {
 impl EventPosition {
     #[inline]
     pub(crate) fn timestamp(self) -> Timestamp {
-        self.timestamps.at(self.index)
+        self.timestamps.for_event(self.index)
     }
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn run<B: BatchProcessor>(
     last: Timestamp,
     prefetch: &Prefetch,
 ) -> Vec<B::Output> {
-    let timestamps = BatchTimestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
+    let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let mut results = Vec::with_capacity(events.len());
     let mut prefetched = 0usize;
     while let Some(event) = events.get(results.len()) {
@@ -135,7 +135,7 @@ struct LinkedChainExtent {
 }
 
 impl LinkedChainExtent {
-    fn at<B: BatchProcessor>(events: &[B::Event], start: usize) -> Self {
+    fn starting_at<B: BatchProcessor>(events: &[B::Event], start: usize) -> Self {
         let linked = events[start..].iter().take_while(|event| B::is_linked(event)).count();
         let end = start.saturating_add(linked);
         let is_open = end == events.len();
@@ -155,13 +155,13 @@ fn run_chain<B: BatchProcessor>(
     prefetch: &Prefetch,
     results: &mut Vec<B::Output>,
 ) {
-    let chain = LinkedChainExtent::at::<B>(events, start.index);
+    let chain = LinkedChainExtent::starting_at::<B>(events, start.index);
     match plan_chain::<B>(book, events, start, &chain, prefetch) {
         Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
         Err(failure) => {
             B::record_rejection(book, &events[failure.index], failure.rejected.status);
             let outcomes =
-                (start.index..chain.end).map(|index| failure.outcome_of::<B>(index, start, &chain));
+                (start.index..chain.end).map(|index| failure.member_outcome::<B>(index, start, &chain));
             results.extend(outcomes.map(B::rejected));
         }
     }
@@ -177,7 +177,7 @@ struct ChainFailure<S> {
 impl<S: Copy> ChainFailure<S> {
     /// Returns the outcome of chain member `index`. A member that was not itself rejected gets the timestamp
     /// that it would have had, which differs only for imported events.
-    fn outcome_of<B: BatchProcessor<Status = S>>(
+    fn member_outcome<B: BatchProcessor<Status = S>>(
         &self,
         index: usize,
         start: EventPosition,
@@ -186,7 +186,7 @@ impl<S: Copy> ChainFailure<S> {
         if index == self.index {
             return self.rejected;
         }
-        let timestamp = start.timestamps.at(index);
+        let timestamp = start.timestamps.for_event(index);
         if chain.is_unterminated(index) {
             return reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp);
         }
@@ -202,7 +202,7 @@ pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
     last: Timestamp,
     prefetch: &Prefetch,
 ) -> Option<Vec<B::Plan>> {
-    let timestamps = BatchTimestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
+    let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let start = EventPosition { index: 0, timestamps, chain: Timestamp::ZERO };
     let chain = LinkedChainExtent { end: events.len(), is_open: false };
     plan_chain::<B>(book, events, start, &chain, prefetch).ok()
@@ -223,7 +223,7 @@ fn plan_chain<B: BatchProcessor>(
         let chain_timestamp = plans.first().map_or(Timestamp::ZERO, B::timestamp);
         let view = PlanningView { book, prefetch, overlay: Some(&overlay) };
         let planned = if chain.is_unterminated(index) {
-            Err(reject(B::LINKED_EVENT_CHAIN_OPEN, start.timestamps.at(index)))
+            Err(reject(B::LINKED_EVENT_CHAIN_OPEN, start.timestamps.for_event(index)))
         } else {
             B::plan(view, events, EventPosition { index, chain: chain_timestamp, ..start })
         };

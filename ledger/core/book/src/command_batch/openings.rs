@@ -102,7 +102,7 @@ fn plan_balance(
     account: AccountPlan,
     timestamp: Timestamp,
 ) -> Result<AccountOpeningPlan, Outcome<OpeningStatus>> {
-    let transfer = event.transfer(&account.account);
+    let transfer = event.opening_balance_transfer(&account.account);
     let mut overlay = view.overlay.cloned().unwrap_or_default();
     overlay.add_planned_account(view.book, &account);
     let view = PlanningView { overlay: Some(&overlay), ..view };

@@ -20,7 +20,7 @@ const ENVELOPE_REJECTIONS: EnvelopeStatuses<Status> = EnvelopeStatuses {
 };
 
 #[inline]
-fn plan(
+fn plan_batch_transfer(
     view: PlanningView<'_>,
     events: &[Transfer],
     position: EventPosition,
@@ -33,7 +33,7 @@ fn plan(
         timestamp: transfer.timestamp,
     };
     let timestamp = position.timestamp();
-    if let Some(status) = origin.check(position.timestamps, &ENVELOPE_REJECTIONS) {
+    if let Some(status) = origin.first_violation(position.timestamps, &ENVELOPE_REJECTIONS) {
         return Err(reject(status, timestamp));
     }
     view.plan_in_command(
@@ -65,7 +65,7 @@ impl BatchProcessor for TransferBatch {
         events: &[Transfer],
         position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
-        plan(view, events, position, Originator::Client)
+        plan_batch_transfer(view, events, position, Originator::Client)
     }
 
     fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &TransferPlan) {
@@ -178,7 +178,7 @@ impl BatchProcessor for InternalTransferBatch {
         events: &[Transfer],
         position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
-        plan(view, events, position, Originator::Bank)
+        plan_batch_transfer(view, events, position, Originator::Bank)
     }
 
     fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &TransferPlan) {
@@ -190,7 +190,7 @@ impl BatchProcessor for InternalTransferBatch {
     }
 
     fn post(book: &mut Book, plan: &TransferPlan) -> Outcome<Status> {
-        book.post(plan);
+        book.post_transfer(plan);
         Outcome { timestamp: plan.record.timestamp, status: Status::Created }
     }
 

@@ -58,7 +58,7 @@ pub struct ModelPerformance {
 }
 
 impl LoansOfModel {
-    fn add(&mut self, loan: &LoanOutcome) {
+    fn add_loan(&mut self, loan: &LoanOutcome) {
         self.loans = self.loans.saturating_add(1);
         self.drawn += loan.drawn;
         if let Some(bad) = loan.defaulted {
@@ -70,7 +70,7 @@ impl LoansOfModel {
 
 impl Decisions {
     /// Returns every model with its decisions and loans, in order of first use.
-    pub(crate) fn performance(&self, loans: &Loans, accounts: &Accounts) -> Vec<ModelPerformance> {
+    pub(crate) fn performance_by_model(&self, loans: &Loans, accounts: &Accounts) -> Vec<ModelPerformance> {
         let registered = self.models().iter();
         let mut models: Vec<ModelPerformance> = registered
             .map(|model| ModelPerformance {
@@ -101,12 +101,12 @@ impl Decisions {
         if models.is_empty() {
             return models;
         }
-        for loan in loans.outcomes(accounts) {
+        for loan in loans.loan_outcomes(accounts) {
             let Some(record) = self.find(loan.decision) else { continue };
             let Some(model) = models.get_mut(record.model_index()) else { continue };
-            model.bands.entry(model.scale.band(record.score())).or_default().add(&loan);
+            model.bands.entry(model.scale.band(record.score())).or_default().add_loan(&loan);
             if loan.is_first_time_borrower {
-                model.first_time.add(&loan);
+                model.first_time.add_loan(&loan);
             }
         }
         models

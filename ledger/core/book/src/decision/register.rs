@@ -181,7 +181,7 @@ impl Decisions {
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<Cow<'_, DecisionRecord>> {
-        let stored = || usize::try_from(*self.records.ids[0].find(id).last()?).ok();
+        let stored = || usize::try_from(*self.records.ids[0].find_slots(id).last()?).ok();
         let position = self.by_case.get(&id).map(|position| to_usize(*position)).or_else(stored)?;
         Some(self.records.get(position))
     }
@@ -229,14 +229,14 @@ impl Decisions {
         &self.models
     }
 
-    pub(crate) fn model(&self, decision: &CreditDecision) -> Option<&RegisteredModel> {
+    pub(crate) fn model_for_decision(&self, decision: &CreditDecision) -> Option<&RegisteredModel> {
         let position = self.model_indices.get(&(decision.model, decision.ledger))?;
         self.models.get(to_usize(*position))
     }
 
     /// Returns whether there is capacity for the decision's model and policy.
     pub(crate) fn has_capacity(&self, decision: &CreditDecision) -> bool {
-        (self.model(decision).is_some() || self.models.len() < FILES_MAX)
+        (self.model_for_decision(decision).is_some() || self.models.len() < FILES_MAX)
             && (self.policy_indices.contains_key(&decision.policy) || self.policies.len() < FILES_MAX)
     }
 
@@ -320,7 +320,7 @@ impl Decisions {
     }
 
     /// Applies a shard split. Decisions move between shards with their customers.
-    pub(crate) fn split(&mut self, moving: &Slots, side: Side) {
+    pub(crate) fn apply_shard_split(&mut self, moving: &Slots, side: Side) {
         for position in 0..self.records.len() {
             let record = self.records.read(position);
             let moves = moving.holds(AccountId::new(record.account));
@@ -393,10 +393,13 @@ impl Decisions {
                     && to_usize(record.policy) < decisions.policies.len()
                     && record.outcome().is_some())
         };
-        if !reader.has_only_zeros() || !decisions.records.resident().all(|(_, record)| is_valid(&record)) {
+        if !reader.has_only_zeros()
+            || !decisions.records.resident_records().all(|(_, record)| is_valid(&record))
+        {
             return None;
         }
-        let resident: Vec<u32> = decisions.records.resident().map(|(position, _)| to_u32(position)).collect();
+        let resident: Vec<u32> =
+            decisions.records.resident_records().map(|(position, _)| to_u32(position)).collect();
         for position in resident {
             decisions.add_record_to_index(position);
         }

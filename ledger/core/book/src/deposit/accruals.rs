@@ -19,7 +19,7 @@ use fen_deposits::{Accrued, Shares};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// The group ([`Deposits::group_of`]) and the opening day of deposits still on introductory rates, or
+/// The group ([`Deposits::accrual_group_of`]) and the opening day of deposits still on introductory rates, or
 /// [`STANDARD_RATES_KEY`] for all other deposits.
 pub(crate) type AccrualKey = (u32, i32);
 
@@ -90,7 +90,7 @@ impl DepositAccruals {
     }
 
     /// Returns the interest that a group has accrued and not been paid.
-    pub(crate) fn earned_by(&self, group: u32) -> Accrued {
+    pub(crate) fn unpaid_interest_of_group(&self, group: u32) -> Accrued {
         let mut earned = Accrued::default();
         for (_, totals) in self.groups.range((group, STANDARD_RATES_KEY)..=(group, i32::MAX)) {
             earned.add(&totals.earned, true);

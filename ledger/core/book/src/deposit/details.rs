@@ -53,7 +53,7 @@ impl DepositDetails {
     }
 
     /// Returns the day on which a version took effect, or the earliest possible day if none was recorded.
-    pub(crate) fn effective_on(&self, version: u32) -> Day {
+    pub(crate) fn version_effective_date(&self, version: u32) -> Day {
         self.effective_on.get(&version).copied().unwrap_or(Day::MIN)
     }
 
@@ -83,7 +83,7 @@ impl DepositDetails {
     }
 
     /// Returns the overdrawn days of the month for which a deposit was last charged.
-    pub(crate) fn overdrawn(&self, index: u32) -> OverdrawnDays {
+    pub(crate) fn overdrawn_days(&self, index: u32) -> OverdrawnDays {
         self.overdrawn.get(&index).copied().unwrap_or_default()
     }
 

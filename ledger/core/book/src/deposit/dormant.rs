@@ -6,20 +6,20 @@
 //! last check. Day-end therefore finds the accounts in a calendar, a payment only records its date, and an
 //! active account costs one check per dormancy period.
 
-use super::register::{Deposits, FLAG_DORMANT, day};
+use super::register::{Deposits, FLAG_DORMANT, day_from_number};
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
 impl Deposits {
     /// Returns whether an account is blocked from paying until its customer reactivates it.
     pub(crate) fn is_dormant(&self, slot: AccountSlot) -> bool {
-        self.of_account(slot).is_some_and(|index| self.record(index).state & FLAG_DORMANT != 0)
+        self.index_of_account(slot).is_some_and(|index| self.record(index).state & FLAG_DORMANT != 0)
     }
 
     /// Returns the day on which a deposit became dormant.
     pub(crate) fn dormant_since(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        (record.state & FLAG_DORMANT != 0).then(|| day(record.dormant_on))
+        (record.state & FLAG_DORMANT != 0).then(|| day_from_number(record.dormant_on))
     }
 
     /// Returns the day on which a deposit becomes dormant if it has no further activity.
@@ -28,7 +28,7 @@ impl Deposits {
         let product = self.product_version_at(record.version);
         let can_become_dormant =
             product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
-        let last_activity_on = day(record.last_activity_on.max(record.opened_on));
+        let last_activity_on = day_from_number(record.last_activity_on.max(record.opened_on));
         last_activity_on.plus_months(i32::from(product.dormant_after)).filter(|_| can_become_dormant)
     }
 

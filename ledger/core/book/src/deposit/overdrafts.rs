@@ -32,13 +32,13 @@ impl PastOverdrafts {
     }
 
     /// Returns a deposit's ranges.
-    pub(crate) fn of(&self, index: u32) -> &[OverdrawnRange] {
+    pub(crate) fn ranges_of(&self, index: u32) -> &[OverdrawnRange] {
         self.0.get(&index).map_or(&[], Vec::as_slice)
     }
 
     /// Returns whether ranges from this day on may have been discarded.
     pub(crate) fn may_have_discarded_ranges(&self, index: u32, from: Day) -> bool {
-        let ranges = self.of(index);
+        let ranges = self.ranges_of(index);
         ranges.len() >= OVERDRAWN_RANGES_MAX && ranges.first().is_some_and(|oldest| from < oldest.from)
     }
 
@@ -46,12 +46,15 @@ impl PastOverdrafts {
     pub(crate) fn record_days(&mut self, index: u32, balances: &[(Day, i128)], (first, end): (Day, Day)) {
         let ends = balances.iter().skip(1).map(|(on, _)| *on).chain([Day::MAX]);
         for ((from, balance), to) in balances.iter().zip(ends) {
-            self.record(index, OverdrawnRange { from: first.max(*from), to: end.min(to), balance: *balance });
+            self.record_range(
+                index,
+                OverdrawnRange { from: first.max(*from), to: end.min(to), balance: *balance },
+            );
         }
     }
 
     /// Appends a range if it has any days and its balance is negative.
-    fn record(&mut self, index: u32, range: OverdrawnRange) {
+    fn record_range(&mut self, index: u32, range: OverdrawnRange) {
         if range.balance >= 0 || range.from >= range.to {
             return;
         }
@@ -73,7 +76,7 @@ impl PastOverdrafts {
         for range in self.0.remove(&index).unwrap_or_default() {
             let (first, end) = (from.clamp(range.from, range.to), to.clamp(range.from, range.to));
             for (from, to, change) in [(range.from, first, 0), (first, end, amount), (end, range.to, 0)] {
-                self.record(
+                self.record_range(
                     index,
                     OverdrawnRange { from, to, balance: range.balance.saturating_add(change) },
                 );
@@ -110,22 +113,29 @@ impl PastOverdrafts {
 mod tests {
     use super::*;
 
-    fn range(from: i32, to: i32, balance: i128) -> OverdrawnRange {
+    fn overdrawn_range(from: i32, to: i32, balance: i128) -> OverdrawnRange {
         OverdrawnRange { from: Day::from_number(from).unwrap(), to: Day::from_number(to).unwrap(), balance }
     }
 
     #[test]
     fn ranges_are_split_bounded_and_restored() {
         let mut overdrafts = PastOverdrafts::default();
-        overdrafts.record(1, range(10, 20, -500));
-        overdrafts.record(1, range(20, 30, -100));
-        overdrafts.adjust_past_balances(1, (range(15, 25, 0).from, range(15, 25, 0).to), 100);
-        assert_eq!(overdrafts.of(1), [range(10, 15, -500), range(15, 20, -400), range(25, 30, -100)]);
+        overdrafts.record_range(1, overdrawn_range(10, 20, -500));
+        overdrafts.record_range(1, overdrawn_range(20, 30, -100));
+        overdrafts.adjust_past_balances(
+            1,
+            (overdrawn_range(15, 25, 0).from, overdrawn_range(15, 25, 0).to),
+            100,
+        );
+        assert_eq!(
+            overdrafts.ranges_of(1),
+            [overdrawn_range(10, 15, -500), overdrawn_range(15, 20, -400), overdrawn_range(25, 30, -100)]
+        );
         assert!(!overdrafts.may_have_discarded_ranges(1, Day::MIN));
         for day in 0..200 {
-            overdrafts.record(2, range(2 * day, 2 * day + 1, -1));
+            overdrafts.record_range(2, overdrawn_range(2 * day, 2 * day + 1, -1));
         }
-        assert_eq!(overdrafts.of(2).len(), OVERDRAWN_RANGES_MAX);
+        assert_eq!(overdrafts.ranges_of(2).len(), OVERDRAWN_RANGES_MAX);
         assert!(overdrafts.may_have_discarded_ranges(2, Day::MIN));
         let mut writer = FieldWriter::default();
         overdrafts.write(&mut writer);

@@ -85,7 +85,7 @@ fn draws_by_day(days: &[ValueDateChanges], reversals: &[(u128, TakenBack)]) -> V
             adjust_value_day(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
         }
         let (draws, _) = cumulative_draws(&days_as_known);
-        sums.push((from, amount_on(&draws, from)));
+        sums.push((from, step_amount_on(&draws, from)));
         sums.extend(draws.into_iter().filter(|(on, _)| *on > from && *on < end));
         from = end;
     }
@@ -117,7 +117,7 @@ pub(super) fn merge_oldest(days: &mut Vec<ValueDateChanges>) {
 }
 
 /// Returns the value of a step function on `day`: the amount of the last step on or before it.
-fn amount_on(steps: &[(Day, i128)], day: Day) -> i128 {
+fn step_amount_on(steps: &[(Day, i128)], day: Day) -> i128 {
     let count = steps.partition_point(|(on, _)| *on <= day);
     count.checked_sub(1).and_then(|last| steps.get(last)).map_or(0, |(_, amount)| *amount)
 }
@@ -160,7 +160,7 @@ impl NonEarningInterestState {
 
     /// Records interest that was posted at the end of a day and is included in `balance`. It can be drawn
     /// from the next day, to which all further movements belong.
-    pub(crate) fn post(&mut self, today: Day, balance: i128, net: i128) {
+    pub(crate) fn record_posted_interest(&mut self, today: Day, balance: i128, net: i128) {
         if self.on <= today {
             self.end_day(balance.saturating_sub(net));
             self.on = today.plus_days(1).unwrap_or(today);
@@ -187,7 +187,7 @@ impl NonEarningInterestState {
     /// Returns the state after a value date change and additional interest postings on the given days, which
     /// are in the account from now on. Also returns how much more of the balance earns interest from each
     /// day, because less of it was withdrawn.
-    pub(crate) fn corrected(
+    pub(crate) fn with_value_date_change(
         &self,
         balance: i128,
         changed: &ValueDateChange,
@@ -213,20 +213,21 @@ impl NonEarningInterestState {
         let opening = balance.saturating_sub(current_day.net_movement);
         let (_, idle) = cumulative_draws(&days);
         let on_days: BTreeSet<Day> = before.iter().chain(&after).map(|(on, _)| *on).collect();
-        let extra_earning =
-            on_days.into_iter().map(|on| (on, amount_on(&after, on).saturating_sub(amount_on(&before, on))));
+        let extra_earning = on_days
+            .into_iter()
+            .map(|on| (on, step_amount_on(&after, on).saturating_sub(step_amount_on(&before, on))));
         let extra_earning = extra_earning.collect();
         let idle = idle.saturating_add(current_day.posted);
         (Self { days, on: current_day.on, opening, idle, reversals }, extra_earning)
     }
 
     /// Returns the state after a payment is reversed today, as if it had never been made.
-    pub(crate) fn reverse(&self, balance: i128, payment: u128, reversal: TakenBack) -> Self {
+    pub(crate) fn with_payment_reversed(&self, balance: i128, payment: u128, reversal: TakenBack) -> Self {
         let net_movement =
             vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
         let mut reversals = self.reversals.clone();
         reversals.push((payment, reversal));
-        self.corrected(balance, &ValueDateChange { net_movement, reversals }, &[]).0
+        self.with_value_date_change(balance, &ValueDateChange { net_movement, reversals }, &[]).0
     }
 
     /// Returns the change caused by moving a transfer to another value date. A future date is applied to
@@ -260,7 +261,7 @@ impl NonEarningInterestState {
     }
 
     /// Returns the net movements by value date.
-    pub(crate) fn movements(&self, balance: i128) -> impl Iterator<Item = Movement> {
+    pub(crate) fn net_movements(&self, balance: i128) -> impl Iterator<Item = Movement> {
         let current_day = (self.on, balance.saturating_sub(self.opening));
         let net_movement = self.days.iter().map(|day| (day.on, day.net_movement)).chain([current_day]);
         let reversals = self.reversals.iter().flat_map(|(_, reversal)| {
@@ -291,29 +292,29 @@ impl NonEarningInterestState {
 mod tests {
     use super::*;
 
-    fn day(number: i32) -> Day {
+    fn day_of_2026(number: i32) -> Day {
         Day::parse("2025-12-31").unwrap().plus_days(number.into()).unwrap()
     }
 
     /// A balance of 10,000 that earns 100 a month, posted on days 31 and 59.
     fn state_after_two_postings() -> NonEarningInterestState {
-        let mut paid = NonEarningInterestState::new(day(1), 0, 0);
-        paid.advance_to_day(day(31), 10_000);
-        paid.post(day(31), 10_100, 100);
-        paid.advance_to_day(day(59), 10_100);
-        paid.post(day(59), 10_200, 100);
+        let mut paid = NonEarningInterestState::new(day_of_2026(1), 0, 0);
+        paid.advance_to_day(day_of_2026(31), 10_000);
+        paid.record_posted_interest(day_of_2026(31), 10_100, 100);
+        paid.advance_to_day(day_of_2026(59), 10_100);
+        paid.record_posted_interest(day_of_2026(59), 10_200, 100);
         paid
     }
 
     #[test]
     fn net_outflow_draws_on_interest_first() {
         let mut paid = state_after_two_postings();
-        paid.advance_to_day(day(70), 10_200);
+        paid.advance_to_day(day_of_2026(70), 10_200);
         assert_eq!(paid.non_earning_amount(10_150), 150);
         assert_eq!(paid.non_earning_amount(10_200), 200, "an amount returned on the same day nets to zero");
         assert_eq!(paid.non_earning_amount(13_000), 200, "money paid in is not interest");
         assert_eq!(paid.non_earning_amount(9_000), 0);
-        paid.advance_to_day(day(71), 10_150);
+        paid.advance_to_day(day_of_2026(71), 10_150);
         assert_eq!(
             paid.non_earning_amount(10_200),
             150,
@@ -323,9 +324,9 @@ mod tests {
 
     #[test]
     fn posted_interest_can_be_drawn_from_the_next_day() {
-        let mut paid = NonEarningInterestState::new(day(1), 10_000, 0);
-        paid.advance_to_day(day(31), 10_000);
-        paid.post(day(31), 9_600, 100);
+        let mut paid = NonEarningInterestState::new(day_of_2026(1), 10_000, 0);
+        paid.advance_to_day(day_of_2026(31), 10_000);
+        paid.record_posted_interest(day_of_2026(31), 9_600, 100);
         assert_eq!(paid.non_earning_amount(9_600), 100, "500 was withdrawn before the posting");
         assert_eq!(paid.non_earning_amount(9_590), 90, "a charge of 10 is taken after the posting");
     }
@@ -333,52 +334,67 @@ mod tests {
     #[test]
     fn value_date_change_recalculates_later_days() {
         let mut paid = state_after_two_postings();
-        paid.advance_to_day(day(70), 10_200);
+        paid.advance_to_day(day_of_2026(70), 10_200);
         // 3,000 was withdrawn, including 200 of interest. It is back-valued to before any interest was
         // posted, so 41 of the interest was overpaid.
         assert_eq!(paid.non_earning_amount(7_200), 0);
-        let change = paid.value_date_change((7, false), -3_000, (day(70), day(20)), day(70));
-        let posted = [(day(31), -11), (day(59), -30)];
-        let (corrected, extra_earning) = paid.corrected(7_200, &change, &posted);
+        let change =
+            paid.value_date_change((7, false), -3_000, (day_of_2026(70), day_of_2026(20)), day_of_2026(70));
+        let posted = [(day_of_2026(31), -11), (day_of_2026(59), -30)];
+        let (corrected, extra_earning) = paid.with_value_date_change(7_200, &change, &posted);
         assert_eq!(corrected.non_earning_amount(7_159), 159);
-        assert_eq!((amount_on(&extra_earning, day(69)), amount_on(&extra_earning, day(70))), (0, -200));
+        assert_eq!(
+            (
+                step_amount_on(&extra_earning, day_of_2026(69)),
+                step_amount_on(&extra_earning, day_of_2026(70))
+            ),
+            (0, -200)
+        );
         // Restore the original value date.
-        let change = corrected.value_date_change((7, false), -3_000, (day(20), day(70)), day(70));
-        let (restored, _) = corrected.corrected(7_159, &change, &posted.map(|(on, net)| (on, -net)));
+        let change = corrected.value_date_change(
+            (7, false),
+            -3_000,
+            (day_of_2026(20), day_of_2026(70)),
+            day_of_2026(70),
+        );
+        let (restored, _) =
+            corrected.with_value_date_change(7_159, &change, &posted.map(|(on, net)| (on, -net)));
         assert_eq!(restored.non_earning_amount(7_200), 0);
     }
 
     #[test]
     fn reversed_payment_has_no_effect_after_the_reversal() {
         let mut paid = state_after_two_postings();
-        paid.advance_to_day(day(70), 10_200);
+        paid.advance_to_day(day_of_2026(70), 10_200);
         assert_eq!(paid.non_earning_amount(9_900), 0, "300 was withdrawn, including 200 of interest");
-        paid.advance_to_day(day(72), 9_900);
+        paid.advance_to_day(day_of_2026(72), 9_900);
         assert_eq!(paid.non_earning_amount(9_850), 0, "a further 50 included no interest");
-        paid.advance_to_day(day(75), 9_850);
-        let reversals = TakenBack { paid_on: day(70), back_on: day(75), amount: -300 };
-        let mut paid = paid.reverse(10_150, 7, reversals);
+        paid.advance_to_day(day_of_2026(75), 9_850);
+        let reversals = TakenBack { paid_on: day_of_2026(70), back_on: day_of_2026(75), amount: -300 };
+        let mut paid = paid.with_payment_reversed(10_150, 7, reversals);
         assert_eq!(paid.non_earning_amount(10_150), 150, "as if only the 50 had been withdrawn");
         assert_eq!(
             paid.non_earning_amount(10_050),
             50,
             "a withdrawal on the same day draws on interest first"
         );
-        let net_total: i128 = paid.movements(10_150).map(|movement| movement.amount).sum();
+        let net_total: i128 = paid.net_movements(10_150).map(|movement| movement.amount).sum();
         assert_eq!(net_total, 9_950);
-        paid.advance_to_day(day(80), 10_150);
+        paid.advance_to_day(day_of_2026(80), 10_150);
         // Back-value the reversal to the payment date. On the days in between, the balance was then 300
         // higher, and 200 more of it earned no interest.
-        let change = paid.value_date_change((7, true), 300, (day(75), day(70)), day(80));
-        let (corrected, extra_earning) = paid.corrected(10_150, &change, &[]);
+        let change =
+            paid.value_date_change((7, true), 300, (day_of_2026(75), day_of_2026(70)), day_of_2026(80));
+        let (corrected, extra_earning) = paid.with_value_date_change(10_150, &change, &[]);
         assert_eq!(
-            [69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))),
+            [69, 70, 72, 74, 75].map(|on| step_amount_on(&extra_earning, day_of_2026(on))),
             [0, -200, -150, -150, 0]
         );
         assert_eq!(corrected.non_earning_amount(10_150), 150);
         // A future-valued reversal does not undo the payment yet.
-        let change = corrected.value_date_change((7, true), 300, (day(70), day(90)), day(80));
-        let (later, _) = corrected.corrected(10_150, &change, &[]);
+        let change =
+            corrected.value_date_change((7, true), 300, (day_of_2026(70), day_of_2026(90)), day_of_2026(80));
+        let (later, _) = corrected.with_value_date_change(10_150, &change, &[]);
         assert_eq!(later.non_earning_amount(9_850), 0);
     }
 }

@@ -5,7 +5,7 @@
 //! would refund a charge: until the end of the following month, and until the payments have been charged for.
 
 use super::product::{DepositProduct, year_month_number};
-use super::register::{DepositRecord, Deposits, day};
+use super::register::{DepositRecord, Deposits, day_from_number};
 use fen_terms::Day;
 
 /// Returns the truncated month number that a record stores.
@@ -46,12 +46,13 @@ impl Deposits {
 
     fn newest_version(&self, index: u32) -> &DepositProduct {
         let agreed = self.product_version_at(self.record(index).version);
-        self.product(agreed.id).map_or(agreed, |(_, newest)| newest)
+        self.current_product_version(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
 
     /// Returns the earliest month for which reversing a payment refunds its charge.
     fn first_refundable_month(&self, index: u32, today: Day) -> i32 {
-        year_month_number(day(self.record(index).from)).min(year_month_number(today).saturating_sub(1))
+        year_month_number(day_from_number(self.record(index).from))
+            .min(year_month_number(today).saturating_sub(1))
     }
 
     /// Counts an outgoing payment from a deposit.
@@ -77,7 +78,7 @@ impl Deposits {
     pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
         let (free, payment_month) = (self.free_payments(index), year_month_number(paid_on));
         if payment_month < self.first_refundable_month(index, today)
-            || paid_on < day(self.record(index).opened_on)
+            || paid_on < day_from_number(self.record(index).opened_on)
         {
             return;
         }

@@ -55,7 +55,7 @@ impl Charges {
     }
 
     /// Returns the charges for a period with the given number of chargeable payments.
-    pub(crate) fn for_period(&self, is_first: bool, months: u32, payments: u32) -> Amount {
+    pub(crate) fn total_for_period(&self, is_first: bool, months: u32, payments: u32) -> Amount {
         let times = |amount: Amount, count: u32| amount.get().saturating_mul(u128::from(count));
         let once = if is_first { self.opening.get() } else { 0 };
         let recurring = times(self.monthly, months).saturating_add(times(self.payment, payments));

@@ -78,7 +78,7 @@ impl DepositRecord {
         self.state & FLAG_OPEN != 0
     }
 
-    pub(crate) fn renews(&self) -> bool {
+    pub(crate) fn renews_at_maturity(&self) -> bool {
         self.state & FLAG_RENEWS_AT_MATURITY != 0
     }
 }
@@ -127,19 +127,19 @@ pub struct Deposits {
 }
 
 /// Converts a day number stored in a record to a day.
-pub(crate) fn day(number: i32) -> Day {
+pub(crate) fn day_from_number(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MAX)
 }
 
 /// Returns an account's balance from the holder's point of view. A negative balance is an overdraft.
-pub(crate) fn balance(account: &Account) -> i128 {
+pub(crate) fn holder_balance(account: &Account) -> i128 {
     let signed = |amount: Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
 }
 
 impl Deposits {
     /// Returns the current version of a product and its index among all versions.
-    pub(crate) fn product(&self, id: u128) -> Option<(u32, &DepositProduct)> {
+    pub(crate) fn current_product_version(&self, id: u128) -> Option<(u32, &DepositProduct)> {
         let found = self.versions.iter().enumerate().rev().find(|(_, product)| product.id == id);
         found.map(|(position, product)| (to_u32(position), product))
     }
@@ -170,7 +170,7 @@ impl Deposits {
     }
 
     /// Returns the index of an account's deposit record, or of the latest one if the account has had several.
-    pub(crate) fn of_account(&self, slot: AccountSlot) -> Option<u32> {
+    pub(crate) fn index_of_account(&self, slot: AccountSlot) -> Option<u32> {
         self.of_account.get(to_usize(slot.get())).and_then(|position| position.checked_sub(1))
     }
 
@@ -217,10 +217,10 @@ impl Deposits {
     }
 
     /// Returns the maturity date of a term deposit.
-    pub(crate) fn matures_on(&self, index: u32) -> Option<Day> {
+    pub(crate) fn maturity_date(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
         match self.product_version_at(record.version).terms.term? {
-            Term::Months(months) => day(record.opened_on).plus_months(i32::from(months)),
+            Term::Months(months) => day_from_number(record.opened_on).plus_months(i32::from(months)),
             Term::MaturesOn(matures_on) => Some(matures_on),
         }
     }
@@ -261,7 +261,7 @@ impl Deposits {
 
     /// Returns the first day at the start of which a sweep, a posting or a dormancy check is due.
     pub(crate) fn first_wake(&self) -> Option<Day> {
-        let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day(*on));
+        let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day_from_number(*on));
         [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()]
             .into_iter()
             .flatten()
@@ -290,7 +290,7 @@ impl Deposits {
     }
 
     /// Takes the first deposit that is due to wake by the given day. It does not wake again until
-    /// [`Deposits::wake_on`] reschedules it.
+    /// [`Deposits::set_wake_day`] reschedules it.
     pub(crate) fn pop_due_deposit(&mut self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number())?;
         let (_, index) = self.wakes.pop_first()?;
@@ -303,7 +303,7 @@ impl Deposits {
         self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
-    pub(crate) fn wake_on(&mut self, index: u32, on: Option<Day>) {
+    pub(crate) fn set_wake_day(&mut self, index: u32, on: Option<Day>) {
         let before = self.record(index).wakes_on;
         if before != NO_WAKE_DAY {
             self.wakes.remove(&(before, index));
@@ -336,7 +336,7 @@ impl Deposits {
     }
 
     /// Returns every version of a product, newest first, each with its index among all versions.
-    pub(crate) fn versions_of(&self, id: u128) -> impl Iterator<Item = (u32, &DepositProduct)> {
+    pub(crate) fn product_versions(&self, id: u128) -> impl Iterator<Item = (u32, &DepositProduct)> {
         let versions = self.versions.iter().enumerate().rev().filter(move |(_, product)| product.id == id);
         versions.map(|(position, product)| (to_u32(position), product))
     }
@@ -372,20 +372,20 @@ impl Deposits {
 
     /// Returns a transfer's value date, if one was specified.
     pub(crate) fn specified_value_date(&self, index: u32, transfer: TransferId) -> Option<Day> {
-        self.specified_value_date.get(&(index, transfer.get())).map(|on| day(*on))
+        self.specified_value_date.get(&(index, transfer.get())).map(|on| day_from_number(*on))
     }
 
     /// Returns all specified value dates of a deposit.
     pub(crate) fn value_dates(&self, index: u32) -> Vec<(TransferId, Day)> {
         let entries = self.specified_value_date.range((index, 0)..=(index, u128::MAX));
-        entries.map(|((_, transfer), on)| (TransferId::new(*transfer), day(*on))).collect()
+        entries.map(|((_, transfer), on)| (TransferId::new(*transfer), day_from_number(*on))).collect()
     }
 
     /// Returns the specified value dates of all deposits, each with its deposit index.
     pub(crate) fn all_value_dates(&self) -> impl Iterator<Item = (u32, TransferId, Day)> {
         self.specified_value_date
             .iter()
-            .map(|((index, transfer), on)| (*index, TransferId::new(*transfer), day(*on)))
+            .map(|((index, transfer), on)| (*index, TransferId::new(*transfer), day_from_number(*on)))
     }
 
     pub(crate) fn set_value_date(&mut self, index: u32, transfer: TransferId, on: Day) {
@@ -397,7 +397,7 @@ impl Deposits {
         if from >= to || amount == 0 {
             return;
         }
-        let since = day(self.record(index).since);
+        let since = day_from_number(self.record(index).since);
         let mut steps = self.earning_balances_by_day(index, 0);
         steps.pop();
         let ends = steps.iter().skip(1).map(|(on, _)| *on).chain([since]);
@@ -446,11 +446,12 @@ impl Deposits {
         let mut next = record.first_step;
         while let Some(number) = next.checked_sub(1) {
             let step = self.steps.get(to_usize(number));
-            balances.push((day(step.on), step.balance));
+            balances.push((day_from_number(step.on), step.balance));
             next = step.next;
         }
-        let non_earning = self.idle(index, present).saturating_add(self.details.future_valued(index));
-        balances.push((day(record.since), present.saturating_sub(non_earning)));
+        let non_earning =
+            self.non_earning_interest(index, present).saturating_add(self.details.future_valued(index));
+        balances.push((day_from_number(record.since), present.saturating_sub(non_earning)));
         balances
     }
 

@@ -87,7 +87,7 @@ fn zigzag_decode(number: u128) -> i128 {
 
 /// Encodes each day as the delta from the previous day, with two bits that indicate which of its amounts
 /// follow.
-fn pack(days: &[ValueDateChanges]) -> Vec<u8> {
+fn encode_days(days: &[ValueDateChanges]) -> Vec<u8> {
     let (mut bytes, mut previous) = (Vec::with_capacity(DAYS_BYTES_MAX), 0_i32);
     for day in days {
         let delta = day.on.number().wrapping_sub(previous).cast_unsigned();
@@ -101,7 +101,7 @@ fn pack(days: &[ValueDateChanges]) -> Vec<u8> {
     bytes
 }
 
-fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
+fn decode_days(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
     let (mut days, mut previous) = (Vec::new(), 0_i32);
     while !bytes.is_empty() {
         let header = read_varint(&mut bytes)?;
@@ -117,10 +117,10 @@ fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
 impl PackedDays {
     fn from_paid_interest(index: u32, paid: &NonEarningInterestState) -> Self {
         let mut days = paid.days.clone();
-        let mut bytes = pack(&days);
+        let mut bytes = encode_days(&days);
         while bytes.len() > DAYS_BYTES_MAX {
             merge_oldest(&mut days);
-            bytes = pack(&days);
+            bytes = encode_days(&days);
         }
         let mut packed = Self {
             opening: paid.opening,
@@ -135,7 +135,7 @@ impl PackedDays {
     }
 
     fn read(&self) -> Option<NonEarningInterestState> {
-        let days = unpack(self.days.get(..usize::from(self.len))?)?;
+        let days = decode_days(self.days.get(..usize::from(self.len))?)?;
         let (on, reversals) = (Day::from_number(self.on)?, Vec::new());
         Some(NonEarningInterestState { days, on, opening: self.opening, idle: self.idle, reversals })
     }
@@ -175,23 +175,23 @@ impl ValueDays {
         self.by_deposit.last_key_value().is_none_or(|(index, _)| to_usize(*index) < deposits)
     }
 
-    fn record(&self, index: u32) -> Option<&PackedDays> {
+    fn packed_days(&self, index: u32) -> Option<&PackedDays> {
         self.by_deposit.get(&index).map(|number| self.table.get(to_usize(*number)))
     }
 
     /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
     pub(crate) fn non_earning_amount(&self, index: u32, balance: i128) -> Option<i128> {
-        let PackedDays { opening, idle, .. } = self.record(index)?;
+        let PackedDays { opening, idle, .. } = self.packed_days(index)?;
         Some(idle.saturating_sub(interest_drawn(*idle, balance.saturating_sub(*opening))))
     }
 
     /// Returns whether the deposit's current day is earlier than `today`.
     pub(crate) fn has_day_ended(&self, index: u32, today: Day) -> bool {
-        self.record(index).is_some_and(|record| record.on < today.number())
+        self.packed_days(index).is_some_and(|record| record.on < today.number())
     }
 
     pub(crate) fn get(&self, index: u32) -> Option<NonEarningInterestState> {
-        self.record(index)?.read()
+        self.packed_days(index)?.read()
     }
 
     /// Returns the first retained day of a deposit.
@@ -223,7 +223,7 @@ impl ValueDays {
 mod tests {
     use super::*;
 
-    fn day(number: i32) -> Day {
+    fn day_from_number(number: i32) -> Day {
         Day::from_number(number).unwrap()
     }
 
@@ -235,25 +235,25 @@ mod tests {
             .zip(amounts.iter().rev())
             .zip(1..)
             .map(|((moved, posted), number)| ValueDateChanges {
-                on: day(20_000 + number * number * number),
+                on: day_from_number(20_000 + number * number * number),
                 net_movement: *moved,
                 posted: *posted,
             })
             .collect();
-        assert_eq!(unpack(&pack(&days)), Some(days));
+        assert_eq!(decode_days(&encode_days(&days)), Some(days));
         for truncated in [&[0x80][..], &[5], &[6, 0x80], &[0xff; 30]] {
-            assert_eq!(unpack(truncated), None, "{truncated:x?}");
+            assert_eq!(decode_days(truncated), None, "{truncated:x?}");
         }
     }
 
     #[test]
     fn oldest_days_are_merged_when_record_is_full() {
-        let mut paid = NonEarningInterestState::new(day(20_000), 1_000_000, 0);
+        let mut paid = NonEarningInterestState::new(day_from_number(20_000), 1_000_000, 0);
         let mut all = ValueDays::default();
         for number in 20_001..22_000 {
             // Withdraws the interest that was posted the day before.
-            paid.advance_to_day(day(number), 1_000_000);
-            paid.post(day(number), 1_000_001, 1);
+            paid.advance_to_day(day_from_number(number), 1_000_000);
+            paid.record_posted_interest(day_from_number(number), 1_000_001, 1);
             all.insert(7, &paid);
             let stored = all.get(7).unwrap();
             assert_eq!((stored.on, stored.opening, stored.idle), (paid.on, paid.opening, paid.idle));
@@ -263,12 +263,15 @@ mod tests {
         let idle = paid.non_earning_amount(1_000_000);
         assert_eq!(all.non_earning_amount(7, 1_000_000), Some(idle));
         let no_change = super::super::paid_interest::ValueDateChange::default();
-        assert_eq!(paid.corrected(1_000_000, &no_change, &[]).0.non_earning_amount(1_000_000), idle);
+        assert_eq!(
+            paid.with_value_date_change(1_000_000, &no_change, &[]).0.non_earning_amount(1_000_000),
+            idle
+        );
     }
 
     #[test]
     fn records_of_closed_deposits_are_reused() {
-        let paid = |amount| NonEarningInterestState::new(day(20_000), amount, 0);
+        let paid = |amount| NonEarningInterestState::new(day_from_number(20_000), amount, 0);
         let mut all = ValueDays::default();
         for index in 0..300 {
             all.insert(index, &paid(i128::from(index)));

@@ -113,7 +113,7 @@ impl Book {
 
     /// Records an event on a receivable, under the receivable's id and with its debtor.
     fn record_receivable(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
-        let found = self.receivables.find(id).map(|at| self.receivables.claim(at));
+        let found = self.receivables.find_claim_index(id).map(|at| self.receivables.claim(at));
         let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
         let order = AgreementOrder { account_id, ..order.clone() };
         self.write_non_money(&NonMoneyRecord {

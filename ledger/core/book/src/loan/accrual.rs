@@ -69,7 +69,7 @@ impl ExactInterest {
     }
 
     /// Adds the interest on a positive amount.
-    pub(crate) fn add(&mut self, sum: Money, factor: Factor) {
+    pub(crate) fn add_interest_on(&mut self, sum: Money, factor: Factor) {
         match sum.to_amount().get().checked_mul(factor.numerator()) {
             Some(numerator) => self.add_fraction(numerator, factor.denominator()),
             None => self.add_overflow(money_to_rational(sum) * factor.to_rational()),
@@ -108,7 +108,7 @@ impl ExactInterest {
             .then(|| rounding.mode.divide(self.numerator, self.denominator, rounding.to))
             .flatten()
             .and_then(|money| i128::try_from(money.get()).ok());
-        small.map_or_else(|| round(contract, &self.to_rational()), Money::new)
+        small.map_or_else(|| round_interest(contract, &self.to_rational()), Money::new)
     }
 }
 
@@ -142,7 +142,7 @@ pub(crate) fn overdue_interest_factor(contract: &Contract, rate: &Rate, from: Da
 
 /// Rounds an exact, non-negative interest amount to money using the product's rule. This is the only rounding
 /// in a loan's lifecycle.
-pub(crate) fn round(contract: &Contract, exact: &BigRational) -> Money {
+pub(crate) fn round_interest(contract: &Contract, exact: &BigRational) -> Money {
     let rounding = &contract.terms.rounding;
     let money = rounding.mode.round(exact, rounding.to).expect("interest on bounded principal is bounded");
     Money::new(i128::try_from(money.get()).expect("interest on bounded principal is bounded"))
@@ -150,7 +150,7 @@ pub(crate) fn round(contract: &Contract, exact: &BigRational) -> Money {
 
 /// Returns the provision for outstanding principal at a rate of at most 100%. Rounds up to the minor unit,
 /// because provisions must be conservative.
-pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
+pub(crate) fn calculate_provision(principal: Money, rate: Percent) -> Money {
     if rate.is_zero() || !principal.is_positive() {
         return Money::ZERO;
     }
@@ -177,11 +177,11 @@ mod tests {
     #[test]
     fn provisions_round_up_for_any_amount() {
         let rate = |numerator, denominator| Percent::new(numerator, denominator).unwrap();
-        assert_eq!(provision(Money::new(1_001), rate(25, 1)), Money::new(251));
+        assert_eq!(calculate_provision(Money::new(1_001), rate(25, 1)), Money::new(251));
         let nearly_all = rate(99_999_999_999_999_999, 1_000_000_000_000_000);
-        assert_eq!(provision(Money::new(100_000), nearly_all), Money::new(100_000));
+        assert_eq!(calculate_provision(Money::new(100_000), nearly_all), Money::new(100_000));
         // The multiplication overflows 128 bits.
         let (large, missing) = (10_i128.pow(22), 10_i128.pow(5));
-        assert_eq!(provision(Money::new(large), nearly_all), Money::new(large - missing));
+        assert_eq!(calculate_provision(Money::new(large), nearly_all), Money::new(large - missing));
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct AdvancePayments {
 
 impl AdvancePayments {
     /// Returns the keys of the instalments that were paid.
-    pub(super) fn keys(&self) -> impl Iterator<Item = u32> {
+    pub(super) fn paid_instalment_keys(&self) -> impl Iterator<Item = u32> {
         self.paid.iter().map(|(key, _)| *key)
     }
 }
@@ -87,7 +87,7 @@ impl LoanLifecycle<'_> {
         if advance.paid.is_empty() {
             return Money::ZERO;
         }
-        self.subsidise();
+        self.assign_subsidy_to_rows();
         let on = effect.on;
         let withdrawn: Parts = advance.paid.iter().map(|(_, parts)| *parts).sum();
         effect.parts = effect.parts - withdrawn;
@@ -135,7 +135,7 @@ impl LoanLifecycle<'_> {
                 rest -= self.pay_row(*key, component, rest, on);
             }
         }
-        self.subsidise();
+        self.assign_subsidy_to_rows();
     }
 
     /// Applies interest that was paid for future days, and returns the amounts that are still owed. What the rows

@@ -10,7 +10,7 @@ use fen_terms::{Day, Span, Terms, Timing, spans};
 
 impl LoanLifecycle<'_> {
     /// Applies a change of due dates, rate or number of instalments.
-    pub(super) fn amend(
+    pub(super) fn amend_schedule(
         &mut self,
         effect: &mut Effect,
         change: impl FnOnce(&mut Self) -> Result<(), LoanStatus>,
@@ -24,11 +24,11 @@ impl LoanLifecycle<'_> {
         self.settle_if_fully_repaid(on);
         let advance = self.withdraw_advance_payments(on);
         change(self)?;
-        if !advance.keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
+        if !advance.paid_instalment_keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         let mut rest = self.restore_advance_payments(&advance, effect);
-        if advance.keys().next().is_some() {
+        if advance.paid_instalment_keys().next().is_some() {
             rest += self.settle_if_covered_by_advance(effect);
         }
         self.add_overpaid(rest, on);
@@ -86,9 +86,9 @@ impl LoanLifecycle<'_> {
     /// Charges the instalment with this index like the first period of a new loan: in full if it is exactly
     /// one period long, and otherwise pro rata.
     pub(super) fn prorate_period(&mut self, ordinal: usize) -> Result<(), LoanStatus> {
-        let row = self.instalments().nth(ordinal).and_then(|index| self.rows.get(index));
+        let row = self.instalment_row_indices().nth(ordinal).and_then(|index| self.rows.get(index));
         let Some(span) = row.and_then(|row| row.span) else { return Ok(()) };
-        let timing = Timing::Dates { due_dates: vec![span.due], period: self.period() };
+        let timing = Timing::Dates { due_dates: vec![span.due], period: self.instalment_period() };
         let terms = Terms { timing, disbursed_on: span.from, ..self.terms.clone() };
         for span in spans(&terms).map_err(LoanStatus::Terms)? {
             self.record_period(span);

@@ -35,12 +35,12 @@ struct ProductLoanTotals {
 }
 
 impl ProductLoanTotals {
-    fn include(&mut self, other: &Self) {
+    fn merge(&mut self, other: &Self) {
         self.posted.add(&other.posted);
         self.exposure += other.exposure;
         self.borrowers = self.borrowers.saturating_add(other.borrowers);
         self.listed += other.listed;
-        self.earning.include(&other.earning);
+        self.earning.merge(&other.earning);
     }
 }
 
@@ -98,19 +98,19 @@ impl Loans {
                 .step_by(loans_per_thread)
                 .map(|first| {
                     let slots = self.register.slots().skip(first).take(loans_per_thread);
-                    scope.spawn(move || self.sums_of(slots, accounts))
+                    scope.spawn(move || self.totals_for_slots(slots, accounts))
                 })
                 .collect();
             for worker in workers {
                 for (id, other) in worker.join().unwrap_or_else(|panic| resume_unwind(panic)) {
-                    sums.entry(id).or_insert_with(ProductLoanTotals::default).include(&other);
+                    sums.entry(id).or_insert_with(ProductLoanTotals::default).merge(&other);
                 }
             }
         });
         sums
     }
 
-    fn sums_of(
+    fn totals_for_slots(
         &self,
         slots: impl Iterator<Item = LoanSlot>,
         accounts: &Accounts,
@@ -123,7 +123,7 @@ impl Loans {
             sum.posted.add(&posted);
             sum.exposure += record.principal_towards_limits();
             if !record.has_moved_away() {
-                sum.earning.replace(&UnbilledAccrual::default(), &unbilled);
+                sum.earning.replace_accrual(&UnbilledAccrual::default(), &unbilled);
             }
             // Count each borrower's list once, at its first loan.
             if record.principal_towards_limits().is_positive()
@@ -131,7 +131,7 @@ impl Loans {
             {
                 let borrower = self.register.borrower(slot, accounts);
                 sum.borrowers = sum.borrowers.saturating_add(1);
-                sum.listed += self.register.owed_by(borrower, accounts).unwrap_or_default();
+                sum.listed += self.register.principal_owed_by(borrower, accounts).unwrap_or_default();
             }
         }
         sums
@@ -145,8 +145,8 @@ impl Loans {
         };
         let posted = run.control_account_position();
         // During day-end, a loan may be ahead of the business date.
-        run.advance_to(self.today().max(self.register.record(slot).as_of()));
-        (posted, run.unbilled())
+        run.advance_to(self.today().max(self.register.record(slot).position_date()));
+        (posted, run.unbilled_accrual())
     }
 
     /// Refolds up to `count` loans, starting at `first` in creation order, and reports those that do not
@@ -160,12 +160,12 @@ impl Loans {
 
     fn audit_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<String> {
         let (loan, record) = (self.loan_at(slot, accounts), self.register.record(slot));
-        let as_of = self.today().max(record.as_of());
+        let as_of = self.today().max(record.position_date());
         let outlook = self.evaluate_as_posted(&loan, as_of);
         let mut unbilled = loan.unbilled.clone();
         let compact = self.register.compact_loan(slot).map(|mut run| {
             run.advance_to(as_of);
-            unbilled = run.unbilled();
+            unbilled = run.unbilled_accrual();
             run.compact
         });
         // Newer behaviour versions wake the loan on the next day. See `share_anew`.
@@ -201,7 +201,7 @@ impl Loans {
 /// Their lines may differ.
 fn same_accrual(one: &UnbilledAccrual, other: &UnbilledAccrual, as_of: Day) -> bool {
     let mut difference = ProductUnbilledInterest::default();
-    difference.replace(one, other);
+    difference.replace_accrual(one, other);
     let is_zero_after = |days| difference.exact_as_of(as_of.plus_days(days).unwrap_or(as_of)).is_zero();
     difference.is_idle() || [1, 11].into_iter().all(is_zero_after)
 }

@@ -135,49 +135,57 @@ pub use self::explicit_value_date as stated_value_day;
 mod tests {
     use super::*;
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
     #[test]
     fn a_day_ends_where_the_next_begins() {
         let mut days = BankDays::default();
-        days.begin_business_day(day("2026-03-02"), Timestamp::new(100));
-        days.begin_business_day(day("2026-03-03"), Timestamp::new(250));
-        days.begin_business_day(day("2026-03-03"), Timestamp::new(900));
-        days.begin_business_day(day("2026-03-06"), Timestamp::new(400));
+        days.begin_business_day(parse_day("2026-03-02"), Timestamp::new(100));
+        days.begin_business_day(parse_day("2026-03-03"), Timestamp::new(250));
+        days.begin_business_day(parse_day("2026-03-03"), Timestamp::new(900));
+        days.begin_business_day(parse_day("2026-03-06"), Timestamp::new(400));
         let now = Timestamp::new(1_000);
-        assert_eq!(days.close_of(day("2026-03-02"), now), Some(Timestamp::new(250)));
-        assert_eq!(days.close_of(day("2026-03-03"), now), Some(Timestamp::new(400)));
+        assert_eq!(days.close_of(parse_day("2026-03-02"), now), Some(Timestamp::new(250)));
+        assert_eq!(days.close_of(parse_day("2026-03-03"), now), Some(Timestamp::new(400)));
         assert_eq!(
-            days.close_of(day("2026-03-05"), now),
+            days.close_of(parse_day("2026-03-05"), now),
             Some(Timestamp::new(400)),
             "closed in a single day-end"
         );
-        assert_eq!(days.close_of(day("2026-03-06"), now), None, "today is open");
-        assert_eq!(days.close_of(day("2026-03-01"), now), Some(Timestamp::new(100)), "before the first day");
+        assert_eq!(days.close_of(parse_day("2026-03-06"), now), None, "today is open");
+        assert_eq!(
+            days.close_of(parse_day("2026-03-01"), now),
+            Some(Timestamp::new(100)),
+            "before the first day"
+        );
         for (timestamp, on) in
             [(101, "2026-03-02"), (250, "2026-03-02"), (251, "2026-03-03"), (401, "2026-03-06")]
         {
-            assert_eq!(days.day_of(Timestamp::new(timestamp)).get(), day(on).number(), "{timestamp}");
+            assert_eq!(days.day_of(Timestamp::new(timestamp)).get(), parse_day(on).number(), "{timestamp}");
         }
         assert_eq!(days.day_of(Timestamp::new(100)).get(), 0, "calendar date");
         let mut late = BankDays::default();
-        late.begin_business_day(day("1970-01-03"), Timestamp::new(9 * NANOSECONDS_PER_DAY));
+        late.begin_business_day(parse_day("1970-01-03"), Timestamp::new(9 * NANOSECONDS_PER_DAY));
         let before = Timestamp::new(8 * NANOSECONDS_PER_DAY);
         assert_eq!(late.day_of(before).get(), 1, "the day before the first, regardless of the calendar");
-        assert_eq!(late.close_of(day("1970-01-02"), now), Some(Timestamp::new(9 * NANOSECONDS_PER_DAY)));
+        assert_eq!(
+            late.close_of(parse_day("1970-01-02"), now),
+            Some(Timestamp::new(9 * NANOSECONDS_PER_DAY))
+        );
     }
 
     #[test]
     fn first_loan_keeps_todays_entries_on_their_date() {
         let mut days = BankDays::default();
         let (midnight, noon) = (3 * NANOSECONDS_PER_DAY - 1, 7 * NANOSECONDS_PER_DAY / 2);
-        let boundary = |days: &BankDays, text| days.start_boundary(day(text), Timestamp::new(noon)).get();
+        let boundary =
+            |days: &BankDays, text| days.start_boundary(parse_day(text), Timestamp::new(noon)).get();
         assert_eq!(boundary(&days, "1970-01-04"), midnight);
         assert_eq!(boundary(&days, "1970-01-03"), noon, "not the current calendar date");
         let (booked, before) = (Timestamp::new(midnight + 1), days.day_of(Timestamp::new(midnight + 1)));
-        days.begin_business_day(day("1970-01-04"), Timestamp::new(midnight));
+        days.begin_business_day(parse_day("1970-01-04"), Timestamp::new(midnight));
         assert_eq!(days.day_of(booked), before);
         assert_eq!(boundary(&days, "1970-01-04"), noon, "only the first day starts at midnight");
     }
@@ -186,8 +194,11 @@ mod tests {
     fn calendar_days_apply_before_first_day_end() {
         let days = BankDays::default();
         let now = Timestamp::new(NANOSECONDS_PER_DAY * 3 + 5);
-        assert_eq!(days.close_of(day("1970-01-02"), now), Some(Timestamp::new(2 * NANOSECONDS_PER_DAY - 1)));
-        assert_eq!(days.close_of(day("1970-01-04"), now), None);
+        assert_eq!(
+            days.close_of(parse_day("1970-01-02"), now),
+            Some(Timestamp::new(2 * NANOSECONDS_PER_DAY - 1))
+        );
+        assert_eq!(days.close_of(parse_day("1970-01-04"), now), None);
         assert_eq!(days.day_of(Timestamp::new(2 * NANOSECONDS_PER_DAY - 1)).get(), 1);
     }
 }

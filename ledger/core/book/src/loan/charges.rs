@@ -42,7 +42,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn charge(&mut self, event: EventId, kind: ChargeKind, amount: Money, due_on: Day) {
+    pub(super) fn add_charge(&mut self, event: EventId, kind: ChargeKind, amount: Money, due_on: Day) {
         let index = self.row_for_charge(due_on);
         let Some(row) = self.rows.get_mut(index) else { return };
         row.due[component_of(kind)] += amount;
@@ -105,7 +105,7 @@ impl LoanLifecycle<'_> {
         Ok(waived)
     }
 
-    pub(super) fn waive(&mut self, event: EventId) -> Result<Parts, LoanStatus> {
+    pub(super) fn waive_charge(&mut self, event: EventId) -> Result<Parts, LoanStatus> {
         let unpaid = self.charge_unpaid(event).ok_or(LoanStatus::ChargeNotFound)?;
         let charged = self.charges.iter_mut().find(|charged| charged.event == event);
         let charged = charged.ok_or(LoanStatus::ChargeNotFound)?;

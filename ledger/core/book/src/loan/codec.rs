@@ -108,7 +108,7 @@ impl FieldWriter {
         self.optional(terms.later_draws, Self::later_draws);
     }
 
-    pub(super) fn opening(&mut self, opening: &Opening) {
+    pub(super) fn loan_opening(&mut self, opening: &Opening) {
         self.u128(opening.product_id);
         self.u128(opening.account_id.get());
         self.amount(opening.amount);
@@ -185,7 +185,7 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn order(&mut self) -> Option<LoanOrder> {
+    pub(crate) fn loan_order(&mut self) -> Option<LoanOrder> {
         let (id, loan_id, effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let number = self.u16()?;
         Some(LoanOrder { id, loan_id, effective_on, act: self.loan_action(number)? })

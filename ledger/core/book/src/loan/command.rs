@@ -66,13 +66,13 @@ impl LoanCommand {
             Self::PutProduct(product) => {
                 writer.u8(KIND_PRODUCT);
                 writer.u32(1);
-                writer.product(product);
+                writer.loan_product(product);
             }
             Self::Orders(orders) => {
                 writer.u8(KIND_ORDERS);
                 writer.u32(u32::try_from(orders.len()).unwrap_or(u32::MAX));
                 for order in orders {
-                    writer.order(order);
+                    writer.loan_order(order);
                 }
             }
             Self::DayEnd { through, loans_max } => {
@@ -103,7 +103,7 @@ impl LoanCommand {
     }
 
     fn read(body: &[u8]) -> Option<Self> {
-        if let Some(mut orders) = LoanOrderDecoder::of(body) {
+        if let Some(mut orders) = LoanOrderDecoder::from_body(body) {
             let all = orders.by_ref().collect();
             return orders.is_at_end().then_some(Self::Orders(all));
         }
@@ -123,8 +123,8 @@ impl LoanCommand {
     /// # Errors
     /// Same as [`LoanCommand::decode`].
     pub fn check(body: &[u8]) -> Result<(), String> {
-        let is_valid = LoanOrderDecoder::of(body)
-            .map_or_else(|| Self::read(body).is_some(), |orders| orders.ids().is_some());
+        let is_valid = LoanOrderDecoder::from_body(body)
+            .map_or_else(|| Self::read(body).is_some(), |orders| orders.event_and_reversed_ids().is_some());
         if is_valid { Ok(()) } else { Err(decode_error(body)) }
     }
 
@@ -144,7 +144,9 @@ impl LoanCommand {
 
     /// Returns the client-chosen transfer ids in an encoded command.
     pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
-        LoanOrderDecoder::of(body).and_then(LoanOrderDecoder::ids).unwrap_or_default()
+        LoanOrderDecoder::from_body(body)
+            .and_then(LoanOrderDecoder::event_and_reversed_ids)
+            .unwrap_or_default()
     }
 }
 
@@ -160,7 +162,7 @@ pub(crate) struct LoanOrderDecoder<'a> {
 
 impl<'a> LoanOrderDecoder<'a> {
     /// Creates the iterator. Returns `None` if the bytes are another kind of command or invalid.
-    pub(crate) fn of(body: &'a [u8]) -> Option<Self> {
+    pub(crate) fn from_body(body: &'a [u8]) -> Option<Self> {
         let mut reader = FieldReader::new(body);
         let (kind, remaining) = (reader.u8()?, reader.u32()?);
         (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX)
@@ -179,7 +181,7 @@ impl<'a> LoanOrderDecoder<'a> {
 
     /// Returns the ids of all events and of the events that they reverse, or `None` if any event is
     /// malformed.
-    fn ids(mut self) -> Option<Vec<TransferId>> {
+    fn event_and_reversed_ids(mut self) -> Option<Vec<TransferId>> {
         let mut ids = Vec::with_capacity(usize::try_from(self.remaining).unwrap_or(0));
         for _ in 0..self.remaining {
             let (id, reversed_id) = self.reader.order_ids()?;
@@ -196,7 +198,7 @@ impl Iterator for LoanOrderDecoder<'_> {
     /// Also returns `None` if an event is malformed. See [`LoanOrderDecoder::is_at_end`].
     fn next(&mut self) -> Option<LoanOrder> {
         let remaining = self.remaining.checked_sub(1)?;
-        let order = self.reader.order()?;
+        let order = self.reader.loan_order()?;
         self.remaining = remaining;
         Some(order)
     }

@@ -24,7 +24,7 @@ struct WaivedInterest {
 
 /// The debt that was forgiven on a loan, beyond what its rows record.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(super) struct Concessions {
+pub(super) struct ForgivenDebt {
     interest: Vec<WaivedInterest>,
     /// The principal that was waived while the loan was an asset.
     pub(super) principal_expensed: Money,
@@ -34,7 +34,7 @@ pub(super) struct Concessions {
     pub(super) waived_days_past_due: u32,
 }
 
-impl Concessions {
+impl ForgivenDebt {
     /// Returns the interest of a row that was waived without ever having been income.
     pub(super) fn cancelled_interest(&self, row_key: u32, classes: &Classes) -> Money {
         let is_cancelled =

@@ -182,7 +182,7 @@ impl IndexMut<Role> for Position {
 }
 
 /// Returns the roles in a bit set, in order.
-fn roles_of(mut bits: u32) -> impl Iterator<Item = Role> {
+fn roles_from_bits(mut bits: u32) -> impl Iterator<Item = Role> {
     core::iter::from_fn(move || {
         let role = Role::ALL.get(usize::try_from(bits.trailing_zeros()).ok()?)?;
         bits &= bits.wrapping_sub(1);
@@ -195,7 +195,7 @@ impl Position {
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut change = *self;
-        for role in roles_of(earlier.touched) {
+        for role in roles_from_bits(earlier.touched) {
             change[role] -= earlier[role];
         }
         change
@@ -203,14 +203,14 @@ impl Position {
 
     /// Adds another position, role by role.
     pub fn add(&mut self, other: &Self) {
-        for role in roles_of(other.touched) {
+        for role in roles_from_bits(other.touched) {
             self[role] += other[role];
         }
     }
 
     /// Returns the sum of all roles, which is the negated amount paid out to external accounts.
     pub fn sum(&self) -> Money {
-        roles_of(self.touched).map(|role| self[role]).sum()
+        roles_from_bits(self.touched).map(|role| self[role]).sum()
     }
 }
 
@@ -306,7 +306,7 @@ pub(crate) fn legs_by_role(
     legs.clear();
     let sides = || {
         let of_role = |role: Role| (slots[usize::from(role.number())], change[role]);
-        let sides = external.into_iter().chain(roles_of(change.touched).map(of_role));
+        let sides = external.into_iter().chain(roles_from_bits(change.touched).map(of_role));
         sides.filter(|(_, money)| !money.is_zero())
     };
     let mut debits = sides().filter(|(_, money)| money.is_positive());

@@ -29,7 +29,7 @@ pub(super) struct FeeAmortisation {
 
 impl FeeAmortisation {
     /// Returns the part of the fee that is not earned by the start of a day.
-    fn unearned(&self, day: Day) -> Money {
+    fn unearned_fee_on(&self, day: Day) -> Money {
         let principal_days = |from: Day| -> BigRational {
             let weight = |(due_on, principal): &(Day, Money)| {
                 money_to_rational(*principal) * integer_to_rational(from.days_until(*due_on).max(0))

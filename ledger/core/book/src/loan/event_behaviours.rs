@@ -12,19 +12,19 @@ pub(crate) struct EventBehaviours(Vec<(u64, Behaviour)>);
 
 impl EventBehaviours {
     /// Treats all events as accepted under one version.
-    pub(crate) fn all(behaviour: Behaviour) -> Self {
+    pub(crate) fn uniform(behaviour: Behaviour) -> Self {
         Self(vec![(0, behaviour)])
     }
 
     /// Records the version of the newest event.
     pub(crate) fn record(&mut self, sequence: u64, behaviour: Behaviour) {
-        if behaviour.applies_corrections_to_existing_loans() && behaviour > self.of(sequence) {
+        if behaviour.applies_corrections_to_existing_loans() && behaviour > self.version_of_event(sequence) {
             self.0.push((sequence, behaviour));
         }
     }
 
     /// Returns the version of an event, or the first version if none was recorded.
-    pub(crate) fn of(&self, sequence: u64) -> Behaviour {
+    pub(crate) fn version_of_event(&self, sequence: u64) -> Behaviour {
         let entry = self.0.iter().rfind(|(first, _)| *first <= sequence);
         entry.map_or(Behaviour::FIRST, |(_, behaviour)| *behaviour)
     }

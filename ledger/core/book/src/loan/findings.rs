@@ -79,7 +79,7 @@ impl Loans {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
         let review = |slot| {
-            let as_of = self.today().max(self.register.record(slot).as_of());
+            let as_of = self.today().max(self.register.record(slot).position_date());
             self.finding_for(&self.loan_at(slot, accounts), as_of)
         };
         slots.filter_map(review).collect()
@@ -93,7 +93,7 @@ impl Loans {
         let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
         let mut rejection = None;
         if loan.contract.behaviour < Behaviour::NEWEST {
-            let newest = EventBehaviours::all(Behaviour::NEWEST);
+            let newest = EventBehaviours::uniform(Behaviour::NEWEST);
             match LoanLifecycle::fold_with_behaviours(&loan.contract, &loan.events, &newest, as_of) {
                 Ok(mut corrected) => {
                     corrected.posting_behaviour = loan.behaviour;
@@ -144,8 +144,8 @@ fn ledger_differences(
         differences.push(difference("fees receivable", posted[Role::FeeReceivable], fees));
     }
     let interest = posted[Role::InterestReceivable];
-    let billed = unpaid(state, |row| row.due_on <= as_of).interest;
-    let arrears = unpaid(state, |row| row.due_on > as_of && row.kind == RowKind::Arrears).interest;
+    let billed = sum_outstanding(state, |row| row.due_on <= as_of).interest;
+    let arrears = sum_outstanding(state, |row| row.due_on > as_of && row.kind == RowKind::Arrears).interest;
     // Each funder's share is rounded on running totals.
     let rounding = Money::new(i128::try_from(product.funders.len()).unwrap_or(0));
     // Rescheduled arrears are a receivable before they are due only if they are in suspense.
@@ -168,7 +168,7 @@ fn ledger_differences(
     differences
 }
 
-fn unpaid(state: &LoanLifecycle<'_>, is_included: impl Fn(&&Row) -> bool) -> Parts {
+fn sum_outstanding(state: &LoanLifecycle<'_>, is_included: impl Fn(&&Row) -> bool) -> Parts {
     state.rows.iter().filter(is_included).map(Row::outstanding).sum()
 }
 
@@ -189,11 +189,11 @@ fn income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Optio
 fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
     let position = position(state, product, as_of);
     let mut accruals = ProductUnbilledInterest::default();
-    accruals.replace(&UnbilledAccrual::default(), &state.unbilled(product, as_of));
+    accruals.replace_accrual(&UnbilledAccrual::default(), &state.unbilled_accrual(product, as_of));
     [
         ("settlement amount", state.payoff(as_of)),
         ("total still to pay", state.outstanding().total()),
-        (INTEREST_INCOME, accruals.as_of(as_of) - position[Role::InterestIncome]),
+        (INTEREST_INCOME, accruals.accrued_as_of(as_of) - position[Role::InterestIncome]),
         ("penalty income", -position[Role::PenaltyIncome]),
         ("suspense", -position[Role::Suspense]),
         ("write-off expense", position[Role::WrittenOff]),

@@ -20,8 +20,8 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the position among the instalments of the row with this index.
-    fn ordinal_of(&self, index: usize) -> usize {
-        self.instalments().take_while(|earlier| *earlier < index).count()
+    fn instalment_ordinal(&self, index: usize) -> usize {
+        self.instalment_row_indices().take_while(|earlier| *earlier < index).count()
     }
 
     /// Returns whether the period of an instalment is free of interest.
@@ -33,19 +33,19 @@ impl LoanLifecycle<'_> {
     pub(super) fn defers_interest(&self, ordinal: usize) -> bool {
         self.position_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest)
             && !(self.event_behaviour.honours_interest_grace()
-                && self.instalments().nth(ordinal.saturating_add(1)).is_none())
+                && self.instalment_row_indices().nth(ordinal.saturating_add(1)).is_none())
     }
 
     /// Returns whether the row with this index accrues interest that a later instalment bills.
     pub(super) fn is_deferring(&self, index: usize) -> bool {
-        self.event_behaviour.honours_interest_grace() && self.defers_interest(self.ordinal_of(index))
+        self.event_behaviour.honours_interest_grace() && self.defers_interest(self.instalment_ordinal(index))
     }
 
     /// Returns whether the row with this index accrues nothing between its due dates.
     pub(super) fn accrues_nothing(&self, index: usize) -> bool {
         self.terms.grace.interest_free > 0
             && self.event_behaviour.honours_interest_grace()
-            && self.is_interest_free(self.ordinal_of(index))
+            && self.is_interest_free(self.instalment_ordinal(index))
     }
 
     /// Returns the indices of the earlier rows whose interest is still deferred when an instalment starts.
@@ -54,10 +54,10 @@ impl LoanLifecycle<'_> {
         if grace == 0 || !self.event_behaviour.honours_interest_grace() {
             return Vec::new();
         }
-        let ordinal = self.ordinal_of(index);
+        let ordinal = self.instalment_ordinal(index);
         let place = self.position_in_schedule(ordinal);
         let count = if place <= grace { place } else { 0 };
-        self.instalments().skip(ordinal.saturating_sub(count)).take(count).collect()
+        self.instalment_row_indices().skip(ordinal.saturating_sub(count)).take(count).collect()
     }
 
     /// Returns the exact interest that earlier periods have deferred to the instalment with this index.
@@ -98,7 +98,7 @@ impl LoanLifecycle<'_> {
         }
         let affected = usize::from(self.terms.grace.interest).saturating_add(1);
         let indices: Vec<usize> =
-            self.instalments().skip(self.schedule_start().instalments).take(affected).collect();
+            self.instalment_row_indices().skip(self.schedule_start().instalments).take(affected).collect();
         for index in indices {
             if let Some(row) = self.rows.get_mut(index).filter(|row| row.due_on <= on) {
                 row.span = None;
@@ -119,7 +119,8 @@ impl LoanLifecycle<'_> {
     /// With interest on the balance, an advance payment pays the interest so far on the first instalment that
     /// bills any. Moves those payments to the current instalment, which is about to bill that interest itself.
     fn move_paid_interest_to_current(&mut self, current: usize) {
-        if self.contract.interest_on != InterestOn::Balance || !self.defers_interest(self.ordinal_of(current))
+        if self.contract.interest_on != InterestOn::Balance
+            || !self.defers_interest(self.instalment_ordinal(current))
         {
             return;
         }
@@ -140,7 +141,7 @@ impl LoanLifecycle<'_> {
         let grace = usize::from(self.grace_of_instalments().interest);
         let ordinal = self.schedule_start().instalments.saturating_add(grace);
         let is_pending = grace > 0 && first <= ordinal && self.event_behaviour.honours_interest_grace();
-        is_pending.then(|| self.instalments().nth(ordinal)).flatten()
+        is_pending.then(|| self.instalment_row_indices().nth(ordinal)).flatten()
     }
 
     /// Returns the planned interest of the instalment that bills the deferred interest.
@@ -154,14 +155,16 @@ impl LoanLifecycle<'_> {
     pub(super) fn spread_deferred_interest(&mut self, first: usize, amount: Money) {
         let Some(billing) = self.billing_row(first).filter(|_| self.is_interest_fixed()) else { return };
         let days_of = |index: usize| self.rows.get(index).map(|row| (index, row.planned_days()));
-        let accruing = self.instalments().skip(first).filter(|index| *index <= billing);
+        let accruing = self.instalment_row_indices().skip(first).filter(|index| *index <= billing);
         let days: Vec<(usize, u64)> =
             accruing.filter(|index| !self.accrues_nothing(*index)).filter_map(days_of).collect();
         let total = days.iter().fold(0_u64, |sum, (_, days)| sum.saturating_add(*days));
         let mut moved = Money::ZERO;
         for (index, days) in days.into_iter().filter(|(index, _)| *index < billing) {
-            let part =
-                accrual::round(self.contract, &(money_to_rational(amount.or_zero()) * ratio(days, total)));
+            let part = accrual::round_interest(
+                self.contract,
+                &(money_to_rational(amount.or_zero()) * ratio(days, total)),
+            );
             let part = part.min(amount - moved).or_zero();
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_planned += part;
@@ -176,7 +179,8 @@ impl LoanLifecycle<'_> {
     /// Completes a new plan for the instalments from `first`, which knows nothing of the interest that earlier
     /// periods deferred. That interest is due on top of a level instalment.
     pub(super) fn plan_deferred_interest(&mut self, first: usize) {
-        let Some((billing, start)) = self.billing_row(first).zip(self.instalments().nth(first)) else {
+        let Some((billing, start)) = self.billing_row(first).zip(self.instalment_row_indices().nth(first))
+        else {
             return;
         };
         self.spread_deferred_interest(first, self.planned_interest_of_billing_row(first));
@@ -190,7 +194,7 @@ impl LoanLifecycle<'_> {
     /// whose last instalment defers its interest cannot be planned again.
     pub(super) fn end_interest_grace_before_last_instalment(&mut self) {
         if self.event_behaviour.honours_interest_grace() && self.grace_of_instalments().interest > 0 {
-            let count = self.instalments().skip(self.schedule_start().instalments).count();
+            let count = self.instalment_row_indices().skip(self.schedule_start().instalments).count();
             let grace_max = u16::try_from(count.saturating_sub(1)).unwrap_or(u16::MAX);
             self.terms.grace.interest = self.terms.grace.interest.min(grace_max);
         }
@@ -202,7 +206,7 @@ impl LoanLifecycle<'_> {
         let grace = self.grace_of_instalments();
         let count = usize::from(grace.interest.max(grace.interest_free));
         let count = if self.event_behaviour.honours_interest_grace() { count } else { 0 };
-        let indices = self.instalments().skip(self.schedule_start().instalments).take(count);
+        let indices = self.instalment_row_indices().skip(self.schedule_start().instalments).take(count);
         indices.filter_map(|index| self.rows.get(index)).map(|row| row.key).collect()
     }
 }

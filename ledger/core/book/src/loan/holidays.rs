@@ -97,7 +97,7 @@ impl Holidays {
 mod tests {
     use super::*;
 
-    fn day(text: &str) -> Day {
+    fn parse_day(text: &str) -> Day {
         Day::parse(text).unwrap()
     }
 
@@ -106,15 +106,23 @@ mod tests {
         let mut calendar = Holidays {
             roll: Roll::Following,
             weekend: vec![Weekday::Saturday, Weekday::Sunday],
-            days_off: vec![day("2026-10-01"), day("2026-10-02")],
-            working_days: vec![day("2026-10-10")],
+            days_off: vec![parse_day("2026-10-01"), parse_day("2026-10-02")],
+            working_days: vec![parse_day("2026-10-10")],
         };
-        assert_eq!(calendar.rolled(day("2026-10-01")), day("2026-10-05"), "two holidays and a weekend");
-        assert_eq!(calendar.rolled(day("2026-10-10")), day("2026-10-10"), "a worked Saturday");
+        assert_eq!(
+            calendar.rolled(parse_day("2026-10-01")),
+            parse_day("2026-10-05"),
+            "two holidays and a weekend"
+        );
+        assert_eq!(calendar.rolled(parse_day("2026-10-10")), parse_day("2026-10-10"), "a worked Saturday");
         calendar.roll = Roll::Preceding;
-        assert_eq!(calendar.rolled(day("2026-10-04")), day("2026-09-30"));
+        assert_eq!(calendar.rolled(parse_day("2026-10-04")), parse_day("2026-09-30"));
         calendar.roll = Roll::ModifiedFollowing;
-        assert_eq!(calendar.rolled(day("2026-05-31")), day("2026-05-29"), "must not roll into June");
-        assert_eq!(calendar.rolled(day("2026-10-03")), day("2026-10-05"));
+        assert_eq!(
+            calendar.rolled(parse_day("2026-05-31")),
+            parse_day("2026-05-29"),
+            "must not roll into June"
+        );
+        assert_eq!(calendar.rolled(parse_day("2026-10-03")), parse_day("2026-10-05"));
     }
 }

@@ -9,7 +9,7 @@ use super::contract::InterestOn;
 use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::reprice::level_of;
+use super::reprice::planned_level;
 use super::row::{Level, Row};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Factor, Grace, Rate, Terms, Timing, level, schedule};
@@ -18,8 +18,8 @@ use num_traits::Signed;
 impl LoanLifecycle<'_> {
     /// Solves the levels of the instalments from index `first` for the principal that they must repay.
     pub(super) fn solve_instalment_levels(&mut self, first: usize, rate: Rate) -> Result<(), LoanStatus> {
-        let indices: Vec<usize> = self.instalments().skip(first).collect();
-        let before: Money = (self.instalments().take(first))
+        let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
+        let before: Money = (self.instalment_row_indices().take(first))
             .filter_map(|index| self.rows.get(index))
             .map(Row::principal_scheduled)
             .sum();
@@ -43,7 +43,7 @@ impl LoanLifecycle<'_> {
         let terms = Terms {
             principal: to_schedule_money(principal),
             rate,
-            timing: Timing::Dates { due_dates: due_dates.collect(), period: self.period() },
+            timing: Timing::Dates { due_dates: due_dates.collect(), period: self.instalment_period() },
             disbursed_on: self.schedule_start_from_row(start),
             down_payment: None,
             grace,
@@ -77,7 +77,7 @@ impl LoanLifecycle<'_> {
             row.planned_from = row.from;
             row.level = match level {
                 Some(level) if is_level => Level::Total(level + settled),
-                Some(_) | None => level_of(row, is_level),
+                Some(_) | None => planned_level(row, is_level),
             };
         }
         self.plan_deferred_interest(first);

@@ -21,7 +21,7 @@
 
 use super::allocation::InAdvance;
 use super::bullet::BulletInterestMethod;
-use super::concession::Concessions;
+use super::concession::ForgivenDebt;
 use super::contract::{Contract, InterestOn, Prepayment};
 use super::conversion::from_schedule_money;
 use super::deferred_fee::FeeAmortisation;
@@ -187,7 +187,7 @@ pub struct LoanLifecycle<'a> {
     /// The amount that would have settled the loan when it was written off.
     pub(crate) owed_at_write_off: Money,
     /// The interest and principal that were forgiven.
-    pub(super) concessions: Concessions,
+    pub(super) concessions: ForgivenDebt,
     /// The price and its result, if the loan was sold for a price.
     pub(super) sale_price: Option<SalePrice>,
     /// The disbursement fees since the loan was last fully repaid.
@@ -271,7 +271,7 @@ impl<'a> LoanLifecycle<'a> {
             penalty_marks: BTreeMap::new(),
             waived_penalties: Vec::new(),
             owed_at_write_off: Money::ZERO,
-            concessions: Concessions::default(),
+            concessions: ForgivenDebt::default(),
             sale_price: None,
             fee_schedules: Vec::new(),
             plan_before_rate_change: None,
@@ -291,7 +291,7 @@ impl<'a> LoanLifecycle<'a> {
         // The days before the event keep the rules under which they were posted.
         self.accrue_late_charges_to(on);
         self.reprice_on_balance(on);
-        self.event_behaviour = behaviours.of(event.sequence).max(self.contract.behaviour);
+        self.event_behaviour = behaviours.version_of_event(event.sequence).max(self.contract.behaviour);
         // A sale fixes the accrued interest as it is posted at that time.
         self.posting_behaviour = self.posting_behaviour.max(self.event_behaviour);
         self.finalise_instalments_before(on);
@@ -318,11 +318,11 @@ impl<'a> LoanLifecycle<'a> {
                 self.add_overpaid(rest, on);
             }
             EventKind::Charge { kind, amount, due_on } => {
-                self.charge(event.id, kind, amount, due_on);
+                self.add_charge(event.id, kind, amount, due_on);
                 self.use_overpaid_by_origin();
             }
             EventKind::Waive { charge } => {
-                effect.parts = self.waive_charges(on, |state| state.waive(charge))?;
+                effect.parts = self.waive_charges(on, |state| state.waive_charge(charge))?;
             }
             EventKind::Forgive { kind, amount } => {
                 effect.parts = self.waive_charges(on, |state| state.waive_by_kind(kind, amount))?;
@@ -331,11 +331,11 @@ impl<'a> LoanLifecycle<'a> {
                 effect.parts.principal = self.refund_to_borrower(amount, on);
             }
             EventKind::ShiftDueDate { from, to } => {
-                self.amend(&mut effect, |state| state.shift_due_date(from, to, on))?;
+                self.amend_schedule(&mut effect, |state| state.shift_due_date(from, to, on))?;
             }
             EventKind::ChangeRate { rate } => self.apply_rate(rate, &mut effect)?,
             EventKind::ChangePeriods { periods } => {
-                self.amend(&mut effect, |state| state.change_periods(periods, on))?;
+                self.amend_schedule(&mut effect, |state| state.change_periods(periods, on))?;
             }
             EventKind::Restructure { first_due_on, periods, rate, period } => {
                 let days_past_due = self.days_past_due(on);
@@ -358,7 +358,7 @@ impl<'a> LoanLifecycle<'a> {
         effect.overpaid = self.overpaid - overpaid_before;
         self.effects.push(effect);
         self.reprice_on_balance(on);
-        self.subsidise();
+        self.assign_subsidy_to_rows();
         Ok(())
     }
 
@@ -373,8 +373,8 @@ impl<'a> LoanLifecycle<'a> {
         }
         self.watch_after_concession(on, self.days_past_due(on));
         self.add_draw_to_schedule(amount, on)?;
-        self.subsidise();
-        let withheld = self.withhold(amount, on);
+        self.assign_subsidy_to_rows();
+        let withheld = self.withhold_from_draw(amount, on);
         self.schedule_fee(withheld.fees, on);
         Ok(self.use_overpaid(on) + withheld)
     }
@@ -382,7 +382,7 @@ impl<'a> LoanLifecycle<'a> {
     /// Applies a new rate. A lower rate for the whole product is no concession to this borrower.
     fn apply_rate(&mut self, rate: Percent, effect: &mut Effect) -> Result<(), LoanStatus> {
         let (on, watched) = (effect.on, self.watched);
-        self.amend(effect, |state| state.change_rate(rate, on))?;
+        self.amend_schedule(effect, |state| state.change_rate(rate, on))?;
         if is_bank_id(effect.event) {
             self.watched = watched;
         }
@@ -474,7 +474,7 @@ impl<'a> LoanLifecycle<'a> {
 
     /// Withholds from a draw its down payment, if the product requires that, and its fee, which gets its own
     /// row.
-    fn withhold(&mut self, drawn: Money, on: Day) -> Parts {
+    fn withhold_from_draw(&mut self, drawn: Money, on: Day) -> Parts {
         let withheld = self.contract.kept_back(drawn);
         let fee = withheld.fees;
         if withheld.principal.is_positive() {
@@ -505,7 +505,7 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     /// Returns the default allocation of advance repayments.
-    pub(super) fn in_advance(&self) -> InAdvance {
+    pub(super) fn default_advance_allocation(&self) -> InAdvance {
         self.contract.in_advance
     }
 }

@@ -14,7 +14,7 @@ use super::position::{next_change, position};
 use super::product::{PRODUCTS_MAX, Product, ProductId};
 use super::product_status::ProductStatus;
 pub use super::record::Loan;
-use super::register::{CreditLine, LoanRecord, LoanRegister, LoanSlot, customer, to_usize};
+use super::register::{CreditLine, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
 use super::status::LoanStatus;
 use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
@@ -162,7 +162,7 @@ impl Loans {
 
     /// Returns whether an operation with this id was applied to any of the loans.
     pub fn holds_event(&self, id: EventId) -> bool {
-        let event = self.register.events.find(id).map(|event| self.register.events.record(event));
+        let event = self.register.events.find_slot(id).map(|event| self.register.events.record(event));
         event.is_some_and(|event| !self.register.record(event.loan).has_moved_away())
     }
 
@@ -184,7 +184,7 @@ impl Loans {
 
     /// Returns a loan's borrower account, even if the loan has moved to another shard.
     pub fn borrower_account(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
-        let slot = self.register.find(id, false).or_else(|| self.register.find(id, true))?;
+        let slot = self.register.find_slot(id, false).or_else(|| self.register.find_slot(id, true))?;
         Some(accounts.get(self.register.record(slot).account).id)
     }
 
@@ -203,8 +203,10 @@ impl Loans {
         let agreement = self.register.agreement(slot);
         let mut contract = agreement.contract.clone();
         contract.subsidy_room = record.subsidy_allowance();
-        let run =
-            self.register.compact_loan(slot).map(|run| (run.control_account_position(), run.unbilled()));
+        let run = self
+            .register
+            .compact_loan(slot)
+            .map(|run| (run.control_account_position(), run.unbilled_accrual()));
         let is_compact = run.is_some();
         let (posted, unbilled) = run.unwrap_or_default();
         let line = if is_compact { CreditLine::None } else { self.register.credit_line_of(slot, accounts) };
@@ -227,13 +229,13 @@ impl Loans {
             unbilled,
             first_unpaid_on: None,
             subsidy_held: Money::ZERO,
-            behaviour: record.behaviour(),
+            behaviour: record.behaviour_version(),
             event_behaviours: self.register.event_behaviours_of(slot),
         }
     }
 
     /// Returns a specific version of a product.
-    pub(crate) fn version(&self, product_id: ProductId, version: u32) -> &Product {
+    pub(crate) fn product_at_version(&self, product_id: ProductId, version: u32) -> &Product {
         let entry = self.products.get(&product_id).expect("a loan's product is in the catalog");
         let index = usize::try_from(version).unwrap_or(usize::MAX).saturating_sub(1);
         entry.versions.get(index).expect("a loan's product version is retained")
@@ -241,12 +243,12 @@ impl Loans {
 
     /// Returns the product version under which a loan was originated.
     pub fn product_of(&self, loan: &Loan) -> &Product {
-        self.version(loan.product_id, loan.product_version)
+        self.product_at_version(loan.product_id, loan.product_version)
     }
 
     /// Returns an applied operation and its timestamp.
     pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
-        let event = self.register.events.find(id)?;
+        let event = self.register.events.find_slot(id)?;
         Some((self.register.order_at(event, accounts), self.register.events.record(event).timestamp))
     }
 
@@ -262,7 +264,7 @@ impl Loans {
     /// charge's due date from the event's date. Without a business date, the date is that of the timestamp.
     pub(crate) fn fill_defaults(&self, operation: &mut LoanOrder, timestamp: Timestamp) {
         let find_event =
-            |id: EventId| self.register.events.find(id).map(|event| self.register.events.record(event));
+            |id: EventId| self.register.events.find_slot(id).map(|event| self.register.events.record(event));
         if operation.loan_id == 0 {
             let referenced_event = operation.act.event().and_then(find_event);
             let event = find_event(operation.id).or(referenced_event);
@@ -380,14 +382,15 @@ impl Loans {
     ) -> Result<LoanEvaluation, LoanStatus> {
         let state_of = LoanLifecycle { posting_behaviour: behaviour, ..loan.replay_events(events, as_of)? };
         let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
-        let ordinary = if loan.line.is_none() { CompactTerms::of(&loan.contract, product) } else { None };
+        let ordinary =
+            if loan.line.is_none() { CompactTerms::from_contract(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
             position: position(&state_of, product, as_of),
             exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
             wakes_on: next_change(&state_of, product, as_of),
             compact: ordinary
                 .and_then(|ordinary| CompactLoanState::from_lifecycle(&state_of, &ordinary, as_of)),
-            unbilled: state_of.unbilled(product, as_of),
+            unbilled: state_of.unbilled_accrual(product, as_of),
             subsidy_held: state_of.subsidy_reserved(),
             first_unpaid_on: state_of.first_unpaid_on(),
         })
@@ -417,7 +420,7 @@ impl Loans {
     /// remainder.
     fn subsidy_available(&self, loan: &Loan, cap: Money) -> Money {
         let entry = self.products.get(&loan.product_id);
-        let held = entry.and_then(|entry| entry.subsidies.get(&customer(loan.account_id)));
+        let held = entry.and_then(|entry| entry.subsidies.get(&customer_id_of(loan.account_id)));
         loan.subsidy_held + (cap - held.copied().unwrap_or_default()).or_zero()
     }
 
@@ -457,10 +460,10 @@ impl Loans {
             return;
         }
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        let held = entry.subsidies.entry(customer(account_id)).or_default();
+        let held = entry.subsidies.entry(customer_id_of(account_id)).or_default();
         *held += delta;
         if held.is_zero() {
-            entry.subsidies.remove(&customer(account_id));
+            entry.subsidies.remove(&customer_id_of(account_id));
         }
     }
 
@@ -539,7 +542,7 @@ impl Loans {
     /// Updates a product's accruals after a change in a loan's unbilled interest.
     fn update_accruals(&mut self, product_id: ProductId, before: &UnbilledAccrual, after: &UnbilledAccrual) {
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        entry.accruals.replace(before, after);
+        entry.accruals.replace_accrual(before, after);
     }
 
     fn update_totals(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
@@ -555,7 +558,7 @@ impl Loans {
     }
 
     /// Removes a loan from the day-end calendar until its next event.
-    pub(crate) fn unschedule(&mut self, slot: LoanSlot) {
+    pub(crate) fn unschedule_day_end(&mut self, slot: LoanSlot) {
         self.register.records.get_mut(to_usize(slot)).set_wakes_on(None);
     }
 
@@ -568,7 +571,7 @@ impl Loans {
     /// Takes the loans that change on a date without an event, up to the given limit.
     pub(crate) fn take_loans_due_for_day_end(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
         let records = &self.register.records;
-        self.register.calendar.take(day, limit, |slot| records.get(to_usize(slot)).wakes_on())
+        self.register.calendar.take_loans_waking_on(day, limit, |slot| records.get(to_usize(slot)).wakes_on())
     }
 }
 

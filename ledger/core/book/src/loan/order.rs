@@ -399,7 +399,7 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
 }
 
 impl FieldWriter {
-    pub(crate) fn order(&mut self, order: &LoanOrder) {
+    pub(crate) fn loan_order(&mut self, order: &LoanOrder) {
         self.u128(order.id);
         self.u128(order.loan_id);
         self.date(order.effective_on);
@@ -409,7 +409,7 @@ impl FieldWriter {
             order.act.number()
         });
         match &order.act {
-            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.opening(opening),
+            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.loan_opening(opening),
             LoanAction::Repay { account_id, amount, in_advance } => {
                 self.u128(account_id.get());
                 self.amount(*amount);

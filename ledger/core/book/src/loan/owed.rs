@@ -62,8 +62,10 @@ impl LoanBalanceByDay {
             as_of,
             interest_on: state.contract.interest_on,
             changes,
-            actual: cumulative(state.movements.iter().map(|(day, amount)| (*day, -*amount))),
-            drawn: cumulative(state.draws.iter().map(|draw| (draw.on, from_schedule_money(draw.amount)))),
+            actual: cumulative_sums(state.movements.iter().map(|(day, amount)| (*day, -*amount))),
+            drawn: cumulative_sums(
+                state.draws.iter().map(|draw| (draw.on, from_schedule_money(draw.amount))),
+            ),
             due: rows().map(|row| row.due_on).collect(),
             positions,
             scheduled: FenwickTree::new(rows().map(Row::principal_scheduled)),
@@ -82,7 +84,7 @@ impl LoanBalanceByDay {
 
     /// Returns the intervals in which neither the balance nor the rate changes. See
     /// [`LoanLifecycle::constant_balance_intervals`].
-    pub(super) fn intervals(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, Day)> {
+    pub(super) fn constant_intervals(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, Day)> {
         let first = self.changes.partition_point(|day| *day <= from);
         let within = self.changes.iter().copied().skip(first).take_while(move |day| *day < to);
         let ends = within.clone().chain((from < to).then_some(to));
@@ -145,7 +147,7 @@ pub(super) fn principal_settled_early(principal: &[(u32, Money)], key: u32) -> M
 }
 
 /// Converts amounts by day into cumulative sums.
-fn cumulative(amounts: impl Iterator<Item = (Day, Money)>) -> Vec<(Day, Money)> {
+fn cumulative_sums(amounts: impl Iterator<Item = (Day, Money)>) -> Vec<(Day, Money)> {
     let mut sums: Vec<(Day, Money)> = amounts.collect();
     sums.sort_by_key(|(day, _)| *day);
     let mut sum = Money::ZERO;

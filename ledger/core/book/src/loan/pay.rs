@@ -30,7 +30,7 @@ impl LoanLifecycle<'_> {
         effect: &mut Effect,
     ) -> Money {
         if self.is_settled_by(amount, on) {
-            self.settle(amount, on, effect)
+            self.settle_early(amount, on, effect)
         } else {
             self.allocate_payment(amount, on, in_advance, effect)
         }
@@ -281,7 +281,8 @@ impl LoanLifecycle<'_> {
     /// Returns the interest up to a date that the previous instalment did not include because it was paid
     /// early.
     fn interest_carried_from_previous(&self, index: usize, on: Day) -> Money {
-        let Some(before) = self.instalments().take_while(|row_index| *row_index < index).last() else {
+        let Some(before) = self.instalment_row_indices().take_while(|row_index| *row_index < index).last()
+        else {
             return Money::ZERO;
         };
         let Some(row) = self.rows.get(before).filter(|row| row.is_settled()) else { return Money::ZERO };
@@ -336,7 +337,7 @@ impl LoanLifecycle<'_> {
             } else {
                 self.instalment_interest_to(row_index, on)
             };
-            let borrower_share = accrued - self.subsidy_on(accrued, row_index, on);
+            let borrower_share = accrued - self.subsidy_on_interest(accrued, row_index, on);
             (row.key, (row.paid.interest - borrower_share).or_zero())
         });
         rows.filter(|(_, amount)| amount.is_positive()).collect()
@@ -400,7 +401,7 @@ impl LoanLifecycle<'_> {
             let mut parts = row.outstanding();
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
                 let is_current = Some(row_index) == index;
-                let subsidy = self.subsidy_on(row.paid.interest + interest, row_index, on);
+                let subsidy = self.subsidy_on_interest(row.paid.interest + interest, row_index, on);
                 parts.interest = if is_current { (interest - subsidy).or_zero() } else { Money::ZERO };
                 parts.fees -= if is_current { Money::ZERO } else { row.fees_deferred(on).0 };
             }
@@ -480,13 +481,13 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::OnlyFullSettlement);
         }
         if is_full {
-            return Ok(self.settle(amount, on, effect));
+            return Ok(self.settle_early(amount, on, effect));
         }
         // A settled loan has no schedule left to change.
         let is_final = self.is_settled_early && self.event_behaviour.keeps_settlement_final();
         match if is_final { Prepayment::KeepInstalments } else { self.contract.prepayment } {
             Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {
-                let in_advance = self.in_advance();
+                let in_advance = self.default_advance_allocation();
                 Ok(self.allocate_payment(amount, on, in_advance, effect))
             }
             Prepayment::ShortenTerm | Prepayment::SmallerInstalments => {
@@ -517,7 +518,7 @@ impl LoanLifecycle<'_> {
 
     /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
     /// automatic when interest accrues on the balance, unless it was fixed at origination.
-    pub(super) fn settle(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
+    pub(super) fn settle_early(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
@@ -556,7 +557,7 @@ impl LoanLifecycle<'_> {
             self.fix_settled_subsidy(on);
         }
         self.stop_interest_on_settled(on);
-        self.subsidise();
+        self.assign_subsidy_to_rows();
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
 
@@ -590,7 +591,7 @@ impl LoanLifecycle<'_> {
         let is_covered = self.event_behaviour.reallocates_advance_payments()
             && !self.is_settled_early
             && self.is_settled_by(Money::ZERO, effect.on);
-        if is_covered { self.settle(Money::ZERO, effect.on, effect) } else { Money::ZERO }
+        if is_covered { self.settle_early(Money::ZERO, effect.on, effect) } else { Money::ZERO }
     }
 
     /// Treats a loan as settled early if advance payments have repaid it and a settlement would have saved nothing, as

@@ -137,7 +137,7 @@ impl Loans {
     /// calculates its schedule, so that a work list can scan all loans.
     #[inline]
     pub(crate) fn first_unpaid_on(&self, slot: LoanSlot) -> Option<Day> {
-        match self.register.record(slot).compact() {
+        match self.register.record(slot).compact_state() {
             Some(compact) => compact.first_unpaid_on(self.register.agreement(slot).ordinary.as_ref()?),
             None => self.register.expanded.get(&slot)?.first_unpaid_on,
         }
@@ -148,10 +148,10 @@ impl Loans {
     #[inline]
     pub(crate) fn for_each_open(&self, mut visit: impl FnMut(LoanSlot, LoanId, Money, Day)) {
         let mut cache: Vec<Option<(DueDateKey, Option<Day>)>> = vec![None; DUE_DATES_CACHED];
-        let served = self.register.records.resident().filter(|(_, record)| !record.has_moved_away());
+        let served = self.register.records.resident_records().filter(|(_, record)| !record.has_moved_away());
         served.for_each(|(index, record)| {
             let slot = LoanSlot::try_from(index).expect("a shard holds fewer than 2^32 loans");
-            let unpaid_on = record.compact().map_or_else(
+            let unpaid_on = record.compact_state().map_or_else(
                 || self.first_unpaid_on(slot),
                 |compact| {
                     let key = (record.agreement, compact.disbursed_on, compact.settled);
@@ -169,13 +169,13 @@ impl Loans {
     }
 
     /// Returns when a loan's first command was accepted.
-    pub(crate) fn opened_at(&self, slot: LoanSlot) -> Timestamp {
+    pub(crate) fn first_command_timestamp(&self, slot: LoanSlot) -> Timestamp {
         let first = self.register.first_event(slot);
         first.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
     }
 
     /// Returns when a loan's last command was accepted.
-    pub(crate) fn changed_at(&self, slot: LoanSlot) -> Timestamp {
+    pub(crate) fn last_command_timestamp(&self, slot: LoanSlot) -> Timestamp {
         let last = self.register.record(slot).last_event();
         last.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
     }

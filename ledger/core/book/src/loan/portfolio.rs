@@ -44,7 +44,7 @@ pub struct Slice {
 }
 
 impl Slice {
-    fn add(&mut self, principal: Money, provision: Money) {
+    fn count_loan(&mut self, principal: Money, provision: Money) {
         self.loans = self.loans.saturating_add(1);
         self.principal += principal;
         self.provision += provision;
@@ -154,10 +154,10 @@ impl ProductPortfolio {
         vintage.drawn += drawn;
         if let Some(lost) = entry.lost_principal {
             vintage.written_off += lost;
-            self.given_up.add(lost, Money::ZERO);
+            self.given_up.count_loan(lost, Money::ZERO);
             self.recovered += entry.recovered;
         } else if entry.category == PortfolioState::Sold {
-            self.sold.add(principal, Money::ZERO);
+            self.sold.count_loan(principal, Money::ZERO);
         } else if entry.category == PortfolioState::Closed {
             self.closed = self.closed.saturating_add(1);
         } else {
@@ -168,7 +168,7 @@ impl ProductPortfolio {
             if classification.days_past_due >= 90 {
                 vintage.principal_past_due_90 += principal;
             }
-            self.open.add(principal, provision);
+            self.open.count_loan(principal, provision);
             let class = Class::ALL.iter().position(|class| *class == classification.class);
             let stage = usize::from(classification.stage.saturating_sub(1));
             let age = AGEING.iter().position(|(_, last)| classification.days_past_due <= *last);
@@ -178,7 +178,7 @@ impl ProductPortfolio {
                 .chain([classification.is_non_accrual.then_some(&mut self.non_accrual)])
                 .flatten()
             {
-                totals.add(principal, provision);
+                totals.count_loan(principal, provision);
             }
         }
     }
@@ -255,7 +255,7 @@ impl Loans {
             classification: classify(&state, product, self.today()),
             provision: -control_position[Role::Provision],
             lost_principal: lost_principal(&state),
-            recovered: recovered(&state),
+            recovered: recovered_amount(&state),
             category,
         }
     }
@@ -263,7 +263,10 @@ impl Loans {
 
 impl Loans {
     /// Iterates over the outcomes of all drawn loans.
-    pub(crate) fn outcomes<'l>(&'l self, accounts: &'l Accounts) -> impl Iterator<Item = LoanOutcome> + 'l {
+    pub(crate) fn loan_outcomes<'l>(
+        &'l self,
+        accounts: &'l Accounts,
+    ) -> impl Iterator<Item = LoanOutcome> + 'l {
         let served = self.register.served_slots();
         served.filter_map(|slot| {
             let portfolio_entry = self.portfolio_entry(slot, accounts);
@@ -300,7 +303,7 @@ fn lost_principal(state: &LoanLifecycle<'_>) -> Option<Money> {
 }
 
 /// Returns the amount recovered since the loan was written off or charged off.
-fn recovered(state: &LoanLifecycle<'_>) -> Money {
+fn recovered_amount(state: &LoanLifecycle<'_>) -> Money {
     let paid: Money = state.rows.iter().map(|row| row.paid.total()).sum();
     let since = state.charged_off.as_ref().map_or(Money::ZERO, |snapshot| paid - snapshot.paid.total());
     state.recovered + since
@@ -318,7 +321,7 @@ pub struct Portfolio {
 impl Loans {
     /// Computes the current portfolio. Reads every loan's record and folds the loans that have no compact
     /// state.
-    pub(crate) fn portfolio(&self, accounts: &Accounts) -> Portfolio {
+    pub(crate) fn compute_portfolio(&self, accounts: &Accounts) -> Portfolio {
         let mut products: BTreeMap<ProductId, ProductPortfolio> = BTreeMap::new();
         for (id, versions) in &self.products {
             let product = versions.current();

@@ -205,7 +205,8 @@ fn transfer_to_buyer(
 }
 
 fn apply_provision(position: &mut Position, product: &Product, class: Class) {
-    let provision = accrual::provision(position[Role::Principal], product.classes.provision_of(class));
+    let provision =
+        accrual::calculate_provision(position[Role::Principal], product.classes.provision_of(class));
     position[Role::ProvisionExpense] = provision;
     position[Role::Provision] = -provision;
 }

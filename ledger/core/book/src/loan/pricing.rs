@@ -41,7 +41,7 @@ const UNITS_PER_PERCENT: u64 = 1_000_000_000_000;
 pub struct Points(i128);
 
 impl Points {
-    pub(crate) fn of(percent: Percent) -> Self {
+    pub(crate) fn from_percent(percent: Percent) -> Self {
         let scaled = i128::from(percent.numerator()).saturating_mul(i128::from(UNITS_PER_PERCENT));
         Self(scaled.checked_div(i128::from(percent.denominator())).unwrap_or(0))
     }
@@ -70,6 +70,9 @@ impl core::fmt::Display for Points {
 impl FloatingRate {
     /// Returns the reference plus the product's margin, if it has one.
     pub fn rate(&self) -> Option<Rate> {
-        Points::of(self.reference).plus(Points::of(self.margin?)).to_percent().map(Rate::annual)
+        Points::from_percent(self.reference)
+            .plus(Points::from_percent(self.margin?))
+            .to_percent()
+            .map(Rate::annual)
     }
 }

@@ -316,7 +316,7 @@ impl Product {
                 .unwrap_or(LaterDraws::RemainingTerm),
             fees: Vec::new(),
             // Evaluated last, so that a conflicting term is reported before a missing one.
-            timing: self.timing(loan_terms)?,
+            timing: self.resolve_timing(loan_terms)?,
         };
         if self.is_outside_band(terms.rate, terms.day_count) {
             return Err(LoanStatus::RateOutsideProduct);
@@ -351,7 +351,7 @@ impl Product {
         if rate.basis == RateBasis::Annual { Ok(rate) } else { Err(LoanStatus::RateOutsideProduct) }
     }
 
-    fn timing(&self, loan_terms: &SpecifiedTerms) -> Result<Timing, LoanStatus> {
+    fn resolve_timing(&self, loan_terms: &SpecifiedTerms) -> Result<Timing, LoanStatus> {
         let product = &self.terms;
         let period = merge_term(product.period, loan_terms.period)?;
         if let Some(due_dates) = product.due_dates.as_ref().or(loan_terms.due_dates.as_ref()) {

@@ -28,7 +28,7 @@ const AMORTISES_FEE: u16 = 16;
 const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH | HAS_FLOATING | HAS_REPRICING | AMORTISES_FEE;
 
 impl FieldWriter {
-    pub(crate) fn product(&mut self, product: &Product) {
+    pub(crate) fn loan_product(&mut self, product: &Product) {
         self.u128(product.id);
         self.u32(product.ledger.get());
         self.terms(&product.terms);
@@ -71,10 +71,10 @@ impl FieldWriter {
     }
 
     fn product_options(&mut self, product: &Product) {
-        self.optional(product.fees.disbursement, Self::fee);
-        self.optional(product.fees.instalment, Self::fee);
+        self.optional(product.fees.disbursement, Self::fee_rule);
+        self.optional(product.fees.instalment, Self::fee_rule);
         self.optional(product.fees.late, |writer, late| {
-            writer.fee(late.rule);
+            writer.fee_rule(late.rule);
             writer.u16(late.after_days);
         });
         self.optional(product.holidays.as_deref(), Self::holidays);
@@ -127,7 +127,7 @@ impl FieldWriter {
         }
     }
 
-    fn fee(&mut self, rule: FeeRule) {
+    fn fee_rule(&mut self, rule: FeeRule) {
         self.money(rule.amount);
         self.percent(rule.percent);
     }

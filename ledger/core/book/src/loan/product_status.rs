@@ -118,7 +118,7 @@ impl Product {
             .periods
             .is_some_and(|periods| principal.max(interest) >= periods || interest_free > periods);
         [
-            (self.amounts().any(|amount| !amount.is_within_range()), Status::AmountOutOfRange),
+            (self.specified_amounts().any(|amount| !amount.is_within_range()), Status::AmountOutOfRange),
             (self.amount.is_empty(), Status::AmountBandIsEmpty),
             (self.periods.is_empty(), Status::PeriodsBandIsEmpty),
             (
@@ -141,7 +141,7 @@ impl Product {
     }
 
     /// Returns every amount that the product specifies.
-    fn amounts(&self) -> impl Iterator<Item = Money> {
+    fn specified_amounts(&self) -> impl Iterator<Item = Money> {
         let limits = &self.limits;
         let specified = [
             self.amount.min,

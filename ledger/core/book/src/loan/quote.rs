@@ -83,7 +83,7 @@ impl Loans {
             }
             let mut attempts = self.repricing_attempts(loan, due, closing).into_iter();
             let Some(repriced) =
-                attempts.find_map(|(on, rate)| Some((self.with_rate(loan, on, rate)?, Some(on))))
+                attempts.find_map(|(on, rate)| Some((self.loan_with_rate_change(loan, on, rate)?, Some(on))))
             else {
                 return;
             };
@@ -92,7 +92,7 @@ impl Loans {
     }
 
     /// Returns a loan with a change of rate, unless that makes one of its events invalid.
-    fn with_rate(&self, loan: &Loan, effective_on: Day, rate: Percent) -> Option<Loan> {
+    fn loan_with_rate_change(&self, loan: &Loan, effective_on: Day, rate: Percent) -> Option<Loan> {
         let mut loan = loan.clone();
         let sequence = loan.events.last().map_or(0, |event| event.sequence.saturating_add(1));
         let (id, kind) = (bank_generated_transfer_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
@@ -110,7 +110,7 @@ impl Loans {
     pub fn pricing(&self, id: LoanId, accounts: &Accounts) -> Option<LoanPricing> {
         let loan = &*self.loan(id, accounts)?;
         let (product, path, today) = (self.product_of(loan), self.rate_path(loan), self.today());
-        let (reference, margin) = (path.reference_on(today), path.margin(&loan.events));
+        let (reference, margin) = (path.reference_rate_on(today), path.margin(&loan.events));
         let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };
         let has_price = loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
         if has_price || product.pricing.amortises_fee {

@@ -135,7 +135,7 @@ impl LoanLifecycle<'_> {
         {
             return 0;
         }
-        self.instalments().skip(self.schedule_start().instalments).count().saturating_sub(1)
+        self.instalment_row_indices().skip(self.schedule_start().instalments).count().saturating_sub(1)
     }
 
     /// Sets aside the fixed interest that the current period has accrued by a day, so that interest added to
@@ -148,7 +148,7 @@ impl LoanLifecycle<'_> {
         self.keep_period_subsidy_fraction(index, ChargedDays::Before(on));
         if let Some(row) = self.rows.get_mut(index).filter(|row| row.from < on) {
             let [accrued, total] = [on, row.due_on]
-                .map(|until| accrual::round(self.contract, &prorated_planned_interest(row, until)));
+                .map(|until| accrual::round_interest(self.contract, &prorated_planned_interest(row, until)));
             row.interest_settled += accrued;
             (row.interest_planned, row.from, row.planned_from) = (total - accrued, on, on);
         }
@@ -160,14 +160,19 @@ impl LoanLifecycle<'_> {
         if !self.contract.behaviour.includes_draws_of_due_days() {
             return self.first_due_after(on);
         }
-        self.instalments().filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on < on)).count()
+        self.instalment_row_indices()
+            .filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on < on))
+            .count()
     }
 
     /// Returns whether all instalments were due by this day and the terms define how to generate further
     /// ones.
     fn has_ended(&self, on: Day) -> bool {
-        let last_due =
-            self.instalments().filter_map(|index| self.rows.get(index)).map(|row| row.due_on).max();
+        let last_due = self
+            .instalment_row_indices()
+            .filter_map(|index| self.rows.get(index))
+            .map(|row| row.due_on)
+            .max();
         matches!(self.contract.terms.timing, Timing::Regular { .. })
             // A prepayment of all principal can have removed every instalment.
             && last_due.map_or(self.event_behaviour.keeps_past_days_when_drawing(), |last| last <= on)
@@ -175,8 +180,10 @@ impl LoanLifecycle<'_> {
 
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
     fn begin_schedule(&mut self) {
-        self.later_schedules
-            .push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
+        self.later_schedules.push(ScheduleStart {
+            instalments: self.instalment_row_indices().count(),
+            draws: self.draws.len(),
+        });
         self.terms.grace = self.contract.terms.grace;
         self.terms.timing = self.contract.terms.timing.clone();
         if let Timing::Regular { first_due_on, .. } = &mut self.terms.timing {
@@ -206,7 +213,7 @@ impl LoanLifecycle<'_> {
             let terms = Terms { disbursed_on: on, ..self.terms.clone() };
             let spans = spans(&terms).map_err(LoanStatus::Terms)?;
             let due_dates = self.rolled_due_dates(spans.iter().map(|span| span.due), on);
-            self.terms.timing = Timing::Dates { due_dates, period: self.period() };
+            self.terms.timing = Timing::Dates { due_dates, period: self.instalment_period() };
         }
         Ok(())
     }
@@ -284,7 +291,7 @@ impl LoanLifecycle<'_> {
         let is_in_grace = ordinal < usize::from(self.terms.grace.principal);
         let is_level = self.terms.amortisation == Amortisation::EqualInstalment && !is_in_grace;
         let ordinal = self.schedule_start().instalments.saturating_add(ordinal);
-        let index = self.instalments().nth(ordinal).unwrap_or(self.rows.len());
+        let index = self.instalment_row_indices().nth(ordinal).unwrap_or(self.rows.len());
         if index == self.rows.len() {
             let row = Row::new(self.next_key(), RowKind::Instalment, after.from, after.due);
             self.rows.push(row);
@@ -295,14 +302,14 @@ impl LoanLifecycle<'_> {
         row.interest_planned += interest;
         row.level = match row.level {
             Level::Total(total) if is_level => Level::Total(total + principal + interest),
-            Level::Total(_) | Level::Principal(_) => level_of(row, is_level),
+            Level::Total(_) | Level::Principal(_) => planned_level(row, is_level),
         };
     }
 
     /// Raises the last level instalment to the amount of the previous one if it is planned smaller. It owes
     /// the remainder, whatever that turns out to be.
     fn raise_last_instalment_level(&mut self) {
-        let indices: Vec<usize> = self.instalments().collect();
+        let indices: Vec<usize> = self.instalment_row_indices().collect();
         let [.., before, last] = indices.as_slice() else { return };
         let before = self.rows.get(*before).map(|row| row.level);
         if let (Some(Level::Total(before)), Some(row)) = (before, self.rows.get_mut(*last)) {
@@ -315,7 +322,8 @@ impl LoanLifecycle<'_> {
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
         let first_ordinal = self.schedule_start().instalments;
-        let spans = self.spans_of_instalments(spans, self.instalments().skip(first_ordinal).count());
+        let spans =
+            self.spans_of_instalments(spans, self.instalment_row_indices().skip(first_ordinal).count());
         let spans: Vec<Span> = spans.into_iter().map(|span| self.charged_period(span)).collect();
         let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
         let rows = self.rows.iter_mut().filter(is_instalment).skip(first_ordinal);
@@ -343,7 +351,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn instalments(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn instalment_row_indices(&self) -> impl Iterator<Item = usize> {
         let is_instalment = |(_, row): &(usize, &Row)| row.kind == RowKind::Instalment;
         self.rows.iter().enumerate().filter(is_instalment).map(|(index, _)| index)
     }
@@ -362,7 +370,7 @@ impl LoanLifecycle<'_> {
     /// last open instalment takes the remainder. With `as_of`, actual balances are used up to that day and
     /// overdue amounts count as paid on it; without, planned balances are used throughout.
     pub(super) fn recalculate_instalments(&mut self, first: usize, as_of: Option<Day>) {
-        let indices: Vec<usize> = self.instalments().collect();
+        let indices: Vec<usize> = self.instalment_row_indices().collect();
         let total = self.drawn() - self.non_instalment_principal();
         let scheduled = |state: &Self, index: &usize| {
             state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled)
@@ -452,7 +460,7 @@ impl LoanLifecycle<'_> {
             return ExactInterest::default();
         }
         let Some(row) = self.rows.get(index) else { return ExactInterest::default() };
-        let intervals = owed.intervals(row.from, row.due_on);
+        let intervals = owed.constant_intervals(row.from, row.due_on);
         self.interest_over(
             row,
             row.due_on,
@@ -488,7 +496,7 @@ impl LoanLifecycle<'_> {
         let Some(span) = &row.span else { return exact };
         for (from, to, owed) in intervals {
             if owed.is_positive() {
-                exact.add(
+                exact.add_interest_on(
                     owed,
                     accrual::accrual_parameters(self.contract, self.rate_on(from)).factor(span, from, to),
                 );
@@ -581,7 +589,7 @@ impl LoanLifecycle<'_> {
                     let factor = accrual::overdue_interest_factor(self.contract, &rate, from, to);
                     row.late_exact += super::rational::money_to_rational(overdue) * factor * multiple;
                 }
-                let late = accrual::round(self.contract, &row.late_exact);
+                let late = accrual::round_interest(self.contract, &row.late_exact);
                 row.due.penalties += late - row.late_interest;
                 row.late_interest = late;
             }
@@ -665,7 +673,7 @@ fn reprice_row(
 }
 
 /// Returns the level of an instalment as currently planned: the amount that stays constant.
-pub(super) fn level_of(row: &Row, is_level: bool) -> Level {
+pub(super) fn planned_level(row: &Row, is_level: bool) -> Level {
     if is_level {
         Level::Total(row.principal_scheduled() + row.due.interest)
     } else {

@@ -22,7 +22,7 @@ use crate::bank_ids::is_bank_id;
 use fen_terms::{Day, Percent, Rate, RateBasis, Terms};
 
 /// Returns the rate that an event sets.
-fn rate_of(event: &Event) -> Option<Percent> {
+fn rate_set_by(event: &Event) -> Option<Percent> {
     if let EventKind::ChangeRate { rate } = event.kind {
         Some(rate)
     } else if let EventKind::Restructure { rate, .. } = event.kind {
@@ -67,7 +67,7 @@ impl<'a> AnnouncedLoanRates<'a> {
     }
 
     /// Returns the reference rate on a day, if the loan's rate floats.
-    pub(crate) fn reference_on(&self, day: Day) -> Option<Percent> {
+    pub(crate) fn reference_rate_on(&self, day: Day) -> Option<Percent> {
         self.product.pricing.floating.map(|own| self.announced_rate_on(day).unwrap_or(own.reference))
     }
 
@@ -75,17 +75,17 @@ impl<'a> AnnouncedLoanRates<'a> {
     pub(crate) fn margin(&self, events: &[Event]) -> Option<Points> {
         let agreed = last_rate(events.iter().filter(|event| !is_bank_id(event.id)));
         let (rate, reference) = match agreed {
-            Some((event, rate)) => (rate, self.reference_on(event.effective_on)?),
+            Some((event, rate)) => (rate, self.reference_rate_on(event.effective_on)?),
             None => (self.terms.rate.percent, self.product.pricing.floating?.reference),
         };
-        Some(Points::of(rate).minus(Points::of(reference)))
+        Some(Points::from_percent(rate).minus(Points::from_percent(reference)))
     }
 
     /// Returns the rate that the product prescribes on a day.
-    pub(crate) fn rate_on(&self, day: Day, events: &[Event]) -> Option<Percent> {
+    pub(crate) fn prescribed_rate_on(&self, day: Day, events: &[Event]) -> Option<Percent> {
         let announced = self.announced_rate_on(day)?;
         let percent = match self.margin(events) {
-            Some(margin) => Points::of(announced).plus(margin).to_percent()?,
+            Some(margin) => Points::from_percent(announced).plus(margin).to_percent()?,
             None => announced,
         };
         let basis = self.terms.rate.basis;
@@ -120,12 +120,12 @@ impl<'a> AnnouncedLoanRates<'a> {
         let earliest = events.iter().map(Event::takes_effect_on).min().max(repriced_on).unwrap_or(Day::MIN);
         let open = self.changes.iter().filter(|(from, _)| agreed_on < Some(*from));
         let mut dates = open.map(|(from, _)| earliest.max(*from));
-        dates.find(|from| self.rate_on(*from, events).is_some_and(|rate| rate != current))
+        dates.find(|from| self.prescribed_rate_on(*from, events).is_some_and(|rate| rate != current))
     }
 }
 
 fn last_rate<'e>(events: impl Iterator<Item = &'e Event>) -> Option<(&'e Event, Percent)> {
-    let rates = events.filter_map(|event| Some((event, rate_of(event)?)));
+    let rates = events.filter_map(|event| Some((event, rate_set_by(event)?)));
     rates.max_by_key(|(event, _)| (event.effective_on, event.sequence))
 }
 
@@ -165,7 +165,10 @@ impl Loans {
         dates.sort_unstable();
         dates.dedup();
         let path = self.rate_path(loan);
-        dates.into_iter().filter_map(|date| Some((date, path.rate_on(date, &loan.events)?))).collect()
+        dates
+            .into_iter()
+            .filter_map(|date| Some((date, path.prescribed_rate_on(date, &loan.events)?)))
+            .collect()
     }
 
     /// Returns the day on which the day-end must process a loan: `wakes_on`, or earlier to reprice it.
@@ -176,7 +179,7 @@ impl Loans {
         accounts: &Accounts,
     ) -> Option<Day> {
         let Some(due) = self.repricing_due(slot, accounts) else { return wakes_on };
-        let as_of = self.today().max(self.register.record(slot).as_of());
+        let as_of = self.today().max(self.register.record(slot).position_date());
         due.max(as_of).plus_days(1).into_iter().chain(wakes_on).min()
     }
 

@@ -9,7 +9,7 @@ use super::contract::{InterestOn, Prepayment};
 use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
-use super::reprice::level_of;
+use super::reprice::planned_level;
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
@@ -22,7 +22,9 @@ use num_rational::BigRational;
 impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment due after a day.
     pub(super) fn first_due_after(&self, on: Day) -> usize {
-        self.instalments().filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on <= on)).count()
+        self.instalment_row_indices()
+            .filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on <= on))
+            .count()
     }
 
     /// Returns the index of the first instalment still to be paid as scheduled. One due on that day counts if
@@ -35,13 +37,20 @@ impl LoanLifecycle<'_> {
             let is_closed = is_billed || self.is_period_closed(*ordinal, row);
             row.due_on < on || (row.due_on == on && (row.is_settled() || row.has_waived_debt() || is_closed))
         };
-        self.instalments().filter_map(|index| self.rows.get(index)).enumerate().filter(is_past).count()
+        self.instalment_row_indices()
+            .filter_map(|index| self.rows.get(index))
+            .enumerate()
+            .filter(is_past)
+            .count()
     }
 
     /// Returns whether an instalment accrues no more, because a later schedule has taken over from it or the next
     /// instalment has already charged the days after it.
     fn is_period_closed(&self, ordinal: usize, row: &Row) -> bool {
-        let next = self.instalments().nth(ordinal.saturating_add(1)).and_then(|index| self.rows.get(index));
+        let next = self
+            .instalment_row_indices()
+            .nth(ordinal.saturating_add(1))
+            .and_then(|index| self.rows.get(index));
         let is_next_charged =
             next.is_some_and(|next| next.from > row.due_on && next.interest_settled.is_positive());
         self.event_behaviour.keeps_closed_periods_closed()
@@ -69,7 +78,7 @@ impl LoanLifecycle<'_> {
         let moved: Vec<Day> = moved.collect::<Option<_>>().ok_or(LoanStatus::DueDateOutOfRange)?;
         let mut start = before;
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
-        let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
+        let row = self.instalment_row_indices().nth(first).and_then(|index| self.rows.get(index));
         // An amount that was paid on its due date stays paid on that date, as on an overdue instalment.
         let is_billed = |row: &Row| {
             row.paid.principal.is_positive()
@@ -111,7 +120,7 @@ impl LoanLifecycle<'_> {
     /// paid in advance, a due instalment bills those days on the scheduled principal, while a settlement
     /// charges a future one on the lower actual principal. The move must not switch between the two.
     fn freeze_interest_to_date(&mut self, ordinal: usize, on: Day) {
-        let Some(index) = self.instalments().nth(ordinal) else { return };
+        let Some(index) = self.instalment_row_indices().nth(ordinal) else { return };
         let [scheduled, actual] =
             [None, Some(on)].map(|as_of| self.exact_interest_until(index, on, as_of).round(self.contract));
         let follows_schedule = self.actual_balance_cutoff().is_none();
@@ -173,7 +182,7 @@ impl LoanLifecycle<'_> {
     fn move_instalments(&mut self, first: usize, old: &[Day], moved: &[Day]) -> Result<(), LoanStatus> {
         let prorates = self.event_behaviour.prorates_rescheduled_periods();
         let (kept, replaced) = old.split_at(first.min(old.len()));
-        let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
+        let row = self.instalment_row_indices().nth(first).and_then(|index| self.rows.get(index));
         let Some((key, from, days_before)) = row.map(|row| (row.key, row.due_on, row.planned_days())) else {
             return Ok(());
         };
@@ -188,7 +197,10 @@ impl LoanLifecycle<'_> {
                 row.due_on = dates.map_or(row.due_on, |(_, after)| *after);
             }
         }
-        let later = self.instalments().skip(first.saturating_add(1)).filter_map(|index| self.rows.get(index));
+        let later = self
+            .instalment_row_indices()
+            .skip(first.saturating_add(1))
+            .filter_map(|index| self.rows.get(index));
         // Holidays make periods of very different lengths, each charged by its days.
         let follows_holidays = self.contract.holidays.is_some() && self.terms.accrual == Accrual::Daily;
         let irregular: Vec<(u32, u64)> = later
@@ -212,7 +224,7 @@ impl LoanLifecycle<'_> {
     /// If an instalment is now due on a day that an earlier event has already charged, the next period starts
     /// after that day.
     fn move_accrual_start_to_next(&mut self, ordinal: usize) {
-        let index = self.instalments().nth(ordinal);
+        let index = self.instalment_row_indices().nth(ordinal);
         let row = index.and_then(|index| self.rows.get_mut(index));
         if let Some(row) = row.filter(|row| row.from > row.due_on) {
             let start = core::mem::replace(&mut row.from, row.due_on);
@@ -228,17 +240,17 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.iter_mut().find(|row| row.key == key) else { return };
         let scale = super::rational::ratio(row.planned_days(), days_before);
         let exact = super::rational::money_to_rational(row.interest_planned.or_zero()) * scale;
-        row.replan_interest(accrual::round(self.contract, &exact));
+        row.replan_interest(accrual::round_interest(self.contract, &exact));
     }
 
     fn shifted_due_date(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
-        match self.period() {
+        match self.instalment_period() {
             Some(period) => to.plus_periods(period, u32::try_from(count).ok()?),
             None => to.plus_days(i64::from(old_first.days_until(old))),
         }
     }
 
-    pub(crate) fn period(&self) -> Option<Period> {
+    pub(crate) fn instalment_period(&self) -> Option<Period> {
         match &self.terms.timing {
             Timing::Regular { period, .. } => Some(*period),
             Timing::Dates { period, .. } => *period,
@@ -252,7 +264,7 @@ impl LoanLifecycle<'_> {
             row.due_on = *due_on;
         }
         let due_dates = due_dates.split_off(self.schedule_start().instalments.min(due_dates.len()));
-        self.terms.timing = Timing::Dates { due_dates, period: self.period() };
+        self.terms.timing = Timing::Dates { due_dates, period: self.instalment_period() };
         self.sort_rows();
         self.assign_spans(first)
     }
@@ -300,7 +312,7 @@ impl LoanLifecycle<'_> {
         };
         let first_accruing =
             schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
-        let indices: Vec<usize> = self.instalments().skip(first.max(first_accruing)).collect();
+        let indices: Vec<usize> = self.instalment_row_indices().skip(first.max(first_accruing)).collect();
         for index in indices {
             let Some(row) = self.rows.get(index) else { continue };
             let Some(span) = &row.span else { continue };
@@ -311,10 +323,10 @@ impl LoanLifecycle<'_> {
                     super::rational::money_to_rational(lent(self, from)) * factor
                 })
                 .sum();
-            let interest = accrual::round(self.contract, &exact);
+            let interest = accrual::round_interest(self.contract, &exact);
             let Some(row) = self.rows.get_mut(index) else { continue };
             (row.due.interest, row.interest_planned, row.planned_from) = (interest, interest, row.from);
-            row.level = level_of(row, matches!(row.level, Level::Total(_)));
+            row.level = planned_level(row, matches!(row.level, Level::Total(_)));
         }
     }
 
@@ -339,7 +351,7 @@ impl LoanLifecycle<'_> {
             let [planned, charged] = [span, self.charged_period(span)].map(|span| {
                 let factor =
                     accrual::interest_factor(self.contract, terms.rate, &span, span.from.max(on), span.due);
-                accrual::round(self.contract, &(&base * factor))
+                accrual::round_interest(self.contract, &(&base * factor))
             });
             let mut instalments = plan.iter_mut().filter(|row| row.kind == fen_terms::RowKind::Instalment);
             if let Some(billing) = instalments.nth(ordinal.max(usize::from(terms.grace.interest))) {
@@ -372,7 +384,7 @@ impl LoanLifecycle<'_> {
         if target_count <= first {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        let indices: Vec<usize> = self.instalments().collect();
+        let indices: Vec<usize> = self.instalment_row_indices().collect();
         if target_count == indices.len() && self.event_behaviour.ignores_unchanged_terms() {
             return Ok(());
         }
@@ -386,7 +398,7 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         let mut due_dates = self.due_dates();
-        let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let (anchor_index, anchor) =
             self.anchor_due_date(&due_dates, period).ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
         while due_dates.len() < target_count {
@@ -399,7 +411,7 @@ impl LoanLifecycle<'_> {
         let billed = self.fixed_interest_due_on(first, on);
         self.set_due_dates(due_dates, first)?;
         self.solve_instalment_levels(first, self.terms.rate)?;
-        let index = self.instalments().nth(first);
+        let index = self.instalment_row_indices().nth(first);
         if let Some((row, (from, interest))) = index.and_then(|index| self.rows.get_mut(index)).zip(billed) {
             row.planned_from = from;
             row.replan_interest(interest);
@@ -412,7 +424,7 @@ impl LoanLifecycle<'_> {
     /// Returns the first day and the amount of an instalment's fixed interest, if its period ends on this day. A
     /// new term changes only the principal of that instalment.
     fn fixed_interest_due_on(&self, ordinal: usize, on: Day) -> Option<(Day, Money)> {
-        let row = self.instalments().nth(ordinal).and_then(|index| self.rows.get(index))?;
+        let row = self.instalment_row_indices().nth(ordinal).and_then(|index| self.rows.get(index))?;
         let is_billed = row.due_on == on
             && self.is_interest_fixed()
             && self.event_behaviour.keeps_closed_periods_closed();
@@ -423,7 +435,7 @@ impl LoanLifecycle<'_> {
     /// that term had been agreed at origination. After a prepayment or rescheduling, interest accrues from
     /// the day of that event.
     fn change_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
-        let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
         // The schedule would bill the interest on the settled amount a second time.
         if self.settlements.iter().any(|(day, _)| *day >= start_date) {
@@ -438,9 +450,10 @@ impl LoanLifecycle<'_> {
         let terms = Terms { disbursed_on: start_date, ..self.terms.clone() };
         let due_on = spans(&terms).map_err(LoanStatus::Terms)?.last().map(|span| span.due);
         let due_on = due_on.ok_or(LoanStatus::PeriodsMustExceedPast)?;
-        let indices: Vec<usize> = self.instalments().skip(self.schedule_start().instalments).collect();
+        let indices: Vec<usize> =
+            self.instalment_row_indices().skip(self.schedule_start().instalments).collect();
         let first_draw = self.schedule_start().draws;
-        let first = self.instalments().count().saturating_sub(1);
+        let first = self.instalment_row_indices().count().saturating_sub(1);
         let old_due_on = self.due_dates().last().copied().unwrap_or(due_on);
         if (old_due_on == on) != (due_on == on)
             && self.event_behaviour.keeps_past_days_when_moving_due_dates()
@@ -465,7 +478,7 @@ impl LoanLifecycle<'_> {
             self.assign_spans(first)?;
             let interest: Money =
                 self.planned_instalments()?.iter().map(|row| from_schedule_money(row.interest)).sum();
-            let last = self.instalments().last().and_then(|index| self.rows.get_mut(index));
+            let last = self.instalment_row_indices().last().and_then(|index| self.rows.get_mut(index));
             if let Some(row) = last {
                 (row.interest_planned, row.planned_from) = (interest, row.from);
             }

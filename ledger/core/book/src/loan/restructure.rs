@@ -30,7 +30,7 @@ struct NewSchedule {
 }
 
 impl NewSchedule {
-    fn of(due_dates: Vec<Day>, period: Option<Period>) -> Self {
+    fn from_due_dates(due_dates: Vec<Day>, period: Option<Period>) -> Self {
         Self { due_dates, period, percent: None, moved_from: None, principal_grace: 0 }
     }
 }
@@ -44,9 +44,12 @@ impl LoanLifecycle<'_> {
         percent: Option<Percent>,
         on: Day,
     ) -> Result<(), LoanStatus> {
-        let period = period.or_else(|| self.period()).ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let period = period.or_else(|| self.instalment_period()).ok_or(LoanStatus::PeriodMustBeKnown)?;
         let due_dates = self.new_due_dates(first_due_on, (periods, period), on)?;
-        self.reschedule_debt(NewSchedule { percent, ..NewSchedule::of(due_dates, Some(period)) }, on)
+        self.reschedule_debt(
+            NewSchedule { percent, ..NewSchedule::from_due_dates(due_dates, Some(period)) },
+            on,
+        )
     }
 
     /// Reschedules the outstanding debt over the future instalments, keeping their due dates.
@@ -56,7 +59,7 @@ impl LoanLifecycle<'_> {
         if due_dates.is_empty() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        self.reschedule_debt(NewSchedule::of(due_dates, self.period()), on)
+        self.reschedule_debt(NewSchedule::from_due_dates(due_dates, self.instalment_period()), on)
     }
 
     /// Moves an overdue instalment, given by its index and due date, and all later ones to new due dates.
@@ -68,7 +71,7 @@ impl LoanLifecycle<'_> {
     ) -> Result<(), LoanStatus> {
         let kept = u16::try_from(first.saturating_sub(self.schedule_start().instalments)).unwrap_or(u16::MAX);
         let principal_grace = self.grace_of_instalments().principal.saturating_sub(kept);
-        let schedule = NewSchedule::of(due_dates, self.period());
+        let schedule = NewSchedule::from_due_dates(due_dates, self.instalment_period());
         self.reschedule_debt(NewSchedule { moved_from: Some(from), principal_grace, ..schedule }, on)
     }
 
@@ -127,8 +130,11 @@ impl LoanLifecycle<'_> {
         self.assign_spans(first)?;
         self.prorate_period(first)?;
         let accrual_start = self.first_accrual_day(on);
-        let first_due =
-            self.instalments().nth(first).and_then(|index| self.rows.get(index)).map(|row| row.due_on);
+        let first_due = self
+            .instalment_row_indices()
+            .nth(first)
+            .and_then(|index| self.rows.get(index))
+            .map(|row| row.due_on);
         // A plan must span at least one day. If the first instalment is due tomorrow, it still accrues
         // nothing.
         self.set_accrual_start(first, if Some(accrual_start) < first_due { accrual_start } else { on });
@@ -150,7 +156,7 @@ impl LoanLifecycle<'_> {
         self.fix_billed_subsidies(on);
         let accrued = self
             .current_instalment_index(on)
-            .map(|index| self.subsidy_on(self.instalment_interest_to(index, on), index, on));
+            .map(|index| self.subsidy_on_interest(self.instalment_interest_to(index, on), index, on));
         for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Instalment && row.due_on > on) {
             row.due.interest -= core::mem::take(&mut row.subsidised);
         }
@@ -174,7 +180,7 @@ impl LoanLifecycle<'_> {
             let mut accrued =
                 if Some(index) == current { self.instalment_interest_to(index, on) } else { Money::ZERO };
             if is_net_of_subsidy {
-                accrued -= self.subsidy_on(accrued, index, on);
+                accrued -= self.subsidy_on_interest(accrued, index, on);
             }
             row.kind == RowKind::Instalment && row.due_on > on && row.paid.interest > accrued
         })
@@ -273,12 +279,15 @@ impl LoanLifecycle<'_> {
             .map(|row| row.outstanding().principal)
             .sum();
         let factor = accrual::overdue_interest_factor(self.contract, &self.rate_on(on), on, tomorrow);
-        accrual::round(self.contract, &(super::rational::money_to_rational(overdue.or_zero()) * factor))
+        accrual::round_interest(
+            self.contract,
+            &(super::rational::money_to_rational(overdue.or_zero()) * factor),
+        )
     }
 
     /// Sets the first accrual day of the first new instalment to the event date.
     pub(super) fn set_accrual_start(&mut self, first: usize, on: Day) {
-        let index = self.instalments().nth(first);
+        let index = self.instalment_row_indices().nth(first);
         if let Some(row) = index.and_then(|index| self.rows.get_mut(index)) {
             row.from = on;
         }
@@ -287,7 +296,7 @@ impl LoanLifecycle<'_> {
     /// Distributes credited-back principal evenly over the new instalments, and adds the arrears row
     /// alongside the first.
     fn add_arrears(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
-        let indices: Vec<usize> = self.instalments().skip(first).collect();
+        let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
         let mode = self.contract.terms.rounding.mode;
         let count = u128::try_from(indices.len()).unwrap_or(u128::MAX).max(1);
         let share = mode.divide(credited.to_amount().get(), count, fen_terms::Money::new(1));

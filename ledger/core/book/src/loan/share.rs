@@ -53,7 +53,7 @@ struct FunderSharedTotals {
 }
 
 impl FunderSharedTotals {
-    fn of(state: &LoanLifecycle<'_>, classes: &Classes, as_of: Day) -> Self {
+    fn from_lifecycle(state: &LoanLifecycle<'_>, classes: &Classes, as_of: Day) -> Self {
         let written_off_on = state.written_off_on.unwrap_or(Day::MAX);
         let principal_written_off: Money = state.rows.iter().map(|row| row.written_off.principal).sum();
         let billed = state.rows.iter().filter(|row| row.due_on <= written_off_on);
@@ -101,7 +101,7 @@ pub(super) fn share_with_funders(
 ) {
     let funders = &product.funders;
     let FunderSharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
-        FunderSharedTotals::of(state, &product.classes, as_of);
+        FunderSharedTotals::from_lifecycle(state, &product.classes, as_of);
     // Each interest component's share is the share of the cumulative total, less the shares of the preceding
     // components.
     let collected_share = funders_share(collected, funders);

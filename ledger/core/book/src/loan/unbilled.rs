@@ -56,7 +56,7 @@ pub(crate) struct UnbilledAccrual {
 
 impl UnbilledAccrual {
     /// Creates an accrual with a single balance.
-    pub(crate) fn of(balance: AccruingBalance, recognised_early: Money) -> Self {
+    pub(crate) fn from_balance(balance: AccruingBalance, recognised_early: Money) -> Self {
         Self { balance: Some(balance), additional: Vec::new(), recognised_early }
     }
 
@@ -78,21 +78,21 @@ impl UnbilledAccrual {
             bank_share(recognised, funders) - bank_share(recognised - self.recognised_early, funders);
     }
 
-    fn all(&self) -> impl Iterator<Item = &AccruingBalance> {
+    fn accruing_balances(&self) -> impl Iterator<Item = &AccruingBalance> {
         self.balance.iter().chain(&self.additional)
     }
 
     /// Returns the accrual without the balances that start after a day, if they would count as negative interest on it.
     /// They result from an event whose own day bears interest. If they reduce the principal, they stay, and stand for
     /// that day's interest on the repaid amount.
-    pub(crate) fn started_by(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
+    pub(crate) fn without_later_balances(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
         let starts_later: Money =
-            self.all().filter(|balance| balance.from > day).map(|balance| balance.sum).sum();
+            self.accruing_balances().filter(|balance| balance.from > day).map(|balance| balance.sum).sum();
         if !starts_later.is_positive() || !behaviour.accrues_nothing_before_period_starts() {
             return Cow::Borrowed(self);
         }
         let mut started = Self { recognised_early: self.recognised_early, ..Self::default() };
-        for balance in self.all().filter(|balance| balance.from <= day) {
+        for balance in self.accruing_balances().filter(|balance| balance.from <= day) {
             started.push(*balance);
         }
         Cow::Owned(started)
@@ -100,7 +100,7 @@ impl UnbilledAccrual {
 
     /// Returns whether nothing had accrued or been recognised in advance at the start of a day.
     fn is_zero_on(&self, day: Day) -> bool {
-        self.recognised_early.is_zero() && self.all().all(|balance| balance.from == day)
+        self.recognised_early.is_zero() && self.accruing_balances().all(|balance| balance.from == day)
     }
 }
 
@@ -132,21 +132,21 @@ impl ProductUnbilledInterest {
     }
 
     /// Replaces a loan's accrual `before` with `after`.
-    pub(crate) fn replace(&mut self, before: &UnbilledAccrual, after: &UnbilledAccrual) {
+    pub(crate) fn replace_accrual(&mut self, before: &UnbilledAccrual, after: &UnbilledAccrual) {
         if before == after {
             return;
         }
-        for balance in before.all() {
-            self.add(balance, -1);
+        for balance in before.accruing_balances() {
+            self.add_balance(balance, -1);
         }
-        for balance in after.all() {
-            self.add(balance, 1);
+        for balance in after.accruing_balances() {
+            self.add_balance(balance, 1);
         }
         self.recognised_early += after.recognised_early - before.recognised_early;
     }
 
     /// Merges the accruals of other loans.
-    pub(crate) fn include(&mut self, other: &Self) {
+    pub(crate) fn merge(&mut self, other: &Self) {
         for (rate, line) in &other.lines {
             self.add_line(*rate, *line);
         }
@@ -166,11 +166,11 @@ impl ProductUnbilledInterest {
             return Money::ZERO;
         }
         let mut changed = self.clone();
-        changed.replace(before, after);
-        changed.as_of(day) - self.as_of(day)
+        changed.replace_accrual(before, after);
+        changed.accrued_as_of(day) - self.accrued_as_of(day)
     }
 
-    fn add(&mut self, balance: &AccruingBalance, sign: i128) {
+    fn add_balance(&mut self, balance: &AccruingBalance, sign: i128) {
         if balance.sum.is_zero() || balance.rate.numerator == 0 {
             return;
         }
@@ -194,7 +194,7 @@ impl ProductUnbilledInterest {
 
     /// Returns the unbilled interest accrued by the start of a day, less interest recognised in advance,
     /// rounded to the fen.
-    pub(crate) fn as_of(&self, day: Day) -> Money {
+    pub(crate) fn accrued_as_of(&self, day: Day) -> Money {
         let exact = self.exact_as_of(day);
         let magnitude = if exact < BigRational::zero() { -&exact } else { exact.clone() };
         let rounded = RoundingMode::HalfEven.round(&magnitude, fen_terms::Money::new(1));
@@ -222,7 +222,7 @@ fn to_rational(number: impl Into<BigInt>) -> BigRational {
 
 impl LoanLifecycle<'_> {
     /// Returns the loan's unbilled accrual as of a day.
-    pub(crate) fn unbilled(&self, product: &Product, as_of: Day) -> UnbilledAccrual {
+    pub(crate) fn unbilled_accrual(&self, product: &Product, as_of: Day) -> UnbilledAccrual {
         let is_derecognised =
             self.written_off_on.is_some() || self.charged_off.is_some() || self.sold.is_some();
         let is_settled = self.is_settled_early || !self.outstanding().total().is_positive();
@@ -245,13 +245,13 @@ impl LoanLifecycle<'_> {
 
     /// Returns the unbilled interest accrued before a day, less interest recognised in advance, rounded to
     /// the fen.
-    pub(super) fn accrued_by(&self, day: Day) -> Money {
+    pub(super) fn unbilled_interest_before(&self, day: Day) -> Money {
         let mut accruals = ProductUnbilledInterest::default();
-        accruals.replace(
+        accruals.replace_accrual(
             &UnbilledAccrual::default(),
-            &self.gross_unbilled(day).started_by(day, self.event_behaviour),
+            &self.gross_unbilled(day).without_later_balances(day, self.event_behaviour),
         );
-        accruals.as_of(day)
+        accruals.accrued_as_of(day)
     }
 
     /// Returns the accrual of a settled loan: the subsidy for the days before the settlement, which is billed

@@ -237,7 +237,8 @@ fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<Give
     let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
     let mut lifecycle = loan.replay_events(&before, first.0).ok()?;
     let parts = if current.charged_off.is_none() {
-        lifecycle.event_behaviour = loan.event_behaviours.of(first.1).max(loan.contract.behaviour);
+        lifecycle.event_behaviour =
+            loan.event_behaviours.version_of_event(first.1).max(loan.contract.behaviour);
         lifecycle.net_debt_for_write_off(first.0)
     } else {
         lifecycle.owed_on_settlement(first.0)

@@ -17,7 +17,7 @@ const FIXED_POINT_ONE: u128 = 1 << FRACTION_BITS;
 
 /// The expected repayment of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Amortisation {
+pub(crate) struct ExpectedAmortisation {
     amount: u128,
     fee: u128,
     /// The daily payment. The last one is the remainder.
@@ -47,10 +47,10 @@ fn discount_and_annuity_factors(discount: u128, days: u32) -> (u128, u128) {
     (power, sum)
 }
 
-impl Amortisation {
+impl ExpectedAmortisation {
     /// Finds the effective rate of valid terms by bisection.
     pub(crate) fn solve_effective_rate(terms: &TakingsTerms, disbursed_on: Day) -> Self {
-        let with = |discount: u64| Self::with_discount(terms, disbursed_on, discount);
+        let with = |discount: u64| Self::with_discount_factor(terms, disbursed_on, discount);
         let (mut low, mut high) = (0_u64, 1_u64 << FRACTION_BITS);
         let amount = terms.amount.get().saturating_mul(FIXED_POINT_ONE);
         while !terms.fee.is_zero() && high.saturating_sub(low) > 1 {
@@ -65,7 +65,7 @@ impl Amortisation {
     }
 
     /// Restores an amortisation whose discount factor is known.
-    pub(crate) fn with_discount(terms: &TakingsTerms, disbursed_on: Day, discount: u64) -> Self {
+    pub(crate) fn with_discount_factor(terms: &TakingsTerms, disbursed_on: Day, discount: u64) -> Self {
         let (amount, fee) = (terms.amount.get(), terms.fee.get());
         let payment = terms.expected_payment(disbursed_on).max(1);
         let payments = u32::try_from(amount.saturating_add(fee).div_ceil(payment)).unwrap_or(u32::MAX);

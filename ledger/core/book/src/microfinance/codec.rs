@@ -1,7 +1,7 @@
 //! The encoding of microfinance operations for the log, and of their state for checkpoints and the digest.
 
 use super::action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, ProvisionCoverPolicy};
-use super::amortisation::Amortisation;
+use super::amortisation::ExpectedAmortisation;
 use super::register::MicrofinanceRegister;
 use super::remote::codec::{read_link, write_link};
 use super::remote::{CrossShardLoanSecurity, SecurityMessage};
@@ -82,7 +82,7 @@ impl FieldWriter {
         }
     }
 
-    pub(crate) fn microfinance(&mut self, action: &Action) {
+    pub(crate) fn microfinance_action(&mut self, action: &Action) {
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
                 self.tagged_ids(1, &[*loan_id, *product_id]);
@@ -197,7 +197,7 @@ fn read_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
         id: reader.u128()?,
         product_id: reader.u128()?,
         product_version: reader.u32()?,
-        amortisation: Amortisation::with_discount(&terms, disbursed_on, reader.u64()?),
+        amortisation: ExpectedAmortisation::with_discount_factor(&terms, disbursed_on, reader.u64()?),
         periods: reader.list(usize::MAX, |reader| {
             Some(PeriodRepayments {
                 amount: read_money(reader)?,
@@ -365,7 +365,7 @@ impl MicrofinanceRegister {
             write_policy(writer, policy);
         });
         writer.map(&self.payments, |writer, (_, (action, is_applied))| {
-            writer.microfinance(action);
+            writer.microfinance_action(action);
             writer.flag(*is_applied);
         });
         write_count(writer, self.stale.len());

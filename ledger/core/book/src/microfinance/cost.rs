@@ -15,12 +15,12 @@ const PROJECTION_STEP_DAYS: i32 = 30;
 struct CashFlows(Vec<(i128, i128)>);
 
 impl CashFlows {
-    fn of(loan: &TakingsLoan) -> Self {
+    fn from_disbursement(loan: &TakingsLoan) -> Self {
         Self(vec![(0, (-Money::from_minor(loan.terms.amount.get())).get())])
     }
 
     /// Adds half of the repayments one standard deviation before their average date, and half after it.
-    fn add(&mut self, paid: PeriodRepayments) {
+    fn add_repayments(&mut self, paid: PeriodRepayments) {
         let amount = paid.amount.get();
         let average =
             |sum: Money, scale: i128| sum.get().saturating_mul(scale).checked_div(amount).unwrap_or(0);
@@ -47,14 +47,14 @@ impl CashFlows {
             owed -= amount;
             month.add(amount, day);
             if day % PROJECTION_STEP_DAYS == 0 {
-                self.add(core::mem::take(&mut month));
+                self.add_repayments(core::mem::take(&mut month));
             }
         }
-        self.add(month);
+        self.add_repayments(month);
         self.0.push((i128::from(last.max(first)), owed.get()));
     }
 
-    fn cost(mut self, disbursed_on: Day) -> Option<AnnualCost> {
+    fn annual_cost(mut self, disbursed_on: Day) -> Option<AnnualCost> {
         // The disbursement must precede any repayment on its day.
         self.0.sort_unstable();
         let dated = |(day, amount)| Some((disbursed_on.plus_days(i64::try_from(day).ok()?)?, amount));
@@ -69,10 +69,10 @@ impl TakingsLoan {
 
     /// Returns the cost if the takings are as expected.
     pub(crate) fn expected_cost(&self) -> Option<AnnualCost> {
-        let mut flows = CashFlows::of(self);
+        let mut flows = CashFlows::from_disbursement(self);
         let pace = Money::from_minor(self.amortisation.payment);
-        flows.add_projected_payments(self.terms.total(), pace, (0, self.term_days()));
-        flows.cost(self.disbursed_on)
+        flows.add_projected_payments(self.terms.total_repayable(), pace, (0, self.term_days()));
+        flows.annual_cost(self.disbursed_on)
     }
 
     /// Returns the cost of the repayments so far, continued at their daily average. There is none before the
@@ -83,11 +83,11 @@ impl TakingsLoan {
         if self.repaid.is_zero() || self.repaid_at_write_off.is_some() {
             return None;
         }
-        let mut flows = CashFlows::of(self);
+        let mut flows = CashFlows::from_disbursement(self);
         for paid in &self.periods {
-            flows.add(*paid);
+            flows.add_repayments(*paid);
         }
-        flows.add_projected_payments(self.owed(), pace, (elapsed, self.term_days()));
-        flows.cost(self.disbursed_on)
+        flows.add_projected_payments(self.amount_owed(), pace, (elapsed, self.term_days()));
+        flows.annual_cost(self.disbursed_on)
     }
 }

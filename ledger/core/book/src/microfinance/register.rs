@@ -80,7 +80,7 @@ impl MicrofinanceRegister {
 
     /// Returns the takings loans of an account.
     #[inline]
-    pub(crate) fn account(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
+    pub(crate) fn find_takings_account(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
         let index = slot_to_index(slot);
         let is_flagged = (self.flagged.get(index / 64)? >> (index % 64)) & 1 == 1;
         if is_flagged { self.accounts.get(slot) } else { None }
@@ -96,7 +96,7 @@ impl MicrofinanceRegister {
 
     /// Returns whether the borrower owes anything on a takings loan of this account.
     pub(crate) fn is_owed_by(&self, slot: AccountSlot) -> bool {
-        self.account(slot).is_some_and(|account| account.active_loan_index().is_some())
+        self.find_takings_account(slot).is_some_and(|account| account.active_loan_index().is_some())
     }
 
     /// Adds a takings loan and returns its location.
@@ -120,7 +120,7 @@ impl MicrofinanceRegister {
     }
 
     /// Removes a takings loan from the day-end calendar until its next change.
-    pub(crate) fn unschedule(&mut self, key: TakingsLoanKey) {
+    pub(crate) fn unschedule_day_end(&mut self, key: TakingsLoanKey) {
         if let Some(day) = self.account_mut(key.0).loans[key.1].wakes_on.take() {
             self.calendar.remove(&(day, key));
         }
@@ -157,18 +157,18 @@ impl MicrofinanceRegister {
     }
 
     /// Returns the leader of an account's group.
-    pub(crate) fn leader_of(&self, account: AccountId) -> Option<AccountId> {
+    pub(crate) fn group_leader_of(&self, account: AccountId) -> Option<AccountId> {
         let first = self.leaders.range((account, AccountId::ZERO)..).next();
         first.filter(|(member, _)| *member == account).map(|(_, leader)| *leader)
     }
 
     /// Returns the members of the group that an account leads, the leader first.
-    pub(crate) fn members_of(&self, leader: AccountId) -> &[AccountId] {
+    pub(crate) fn group_members_of(&self, leader: AccountId) -> &[AccountId] {
         self.groups.get(&leader).map_or(&[], |group| group.members.as_slice())
     }
 
     /// Returns the amount pledged from an item for loans that are still owed.
-    pub(crate) fn pledged(&self, key: CollateralKey) -> Money {
+    pub(crate) fn pledged_amount(&self, key: CollateralKey) -> Money {
         let loans = self.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
         let owed = loans.filter_map(|id| self.secured.get(id)).filter(|security| security.is_owed);
         let remote = self.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(|one| one.applied.held);
@@ -177,7 +177,7 @@ impl MicrofinanceRegister {
 
     /// Returns the cover from a pledge. If the item is worth less than its pledges, they share the loss.
     pub(crate) fn pledge_cover(&self, key: CollateralKey, amount: Money) -> Money {
-        let value = self.collateral.get(&key).map_or(Money::ZERO, Collateral::value);
-        pro_rata(amount, value, self.pledged(key))
+        let value = self.collateral.get(&key).map_or(Money::ZERO, Collateral::latest_valuation);
+        pro_rata(amount, value, self.pledged_amount(key))
     }
 }

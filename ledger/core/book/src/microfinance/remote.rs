@@ -53,7 +53,7 @@ pub(crate) type PartyCommitmentKey = (AccountId, PartyRole, LoanId);
 
 impl SecurityLink {
     /// Returns the lowest possible link of a loan.
-    pub(crate) const fn first_of(loan_id: LoanId) -> Self {
+    pub(crate) const fn lowest_for_loan(loan_id: LoanId) -> Self {
         let (party, role) = (AccountId::ZERO, PartyRole::Guarantor);
         Self { loan_id, party, role, borrower: AccountId::ZERO, product_id: 0 }
     }
@@ -91,7 +91,7 @@ pub(crate) struct SecurityLinkReport {
 
 /// The borrower's side of a link.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct BorrowerLinkState {
+pub(crate) struct RemoteSecurityBorrowerState {
     /// The latest request.
     pub(crate) request: SecurityLinkRequest,
     /// The total that the party's payments have repaid.
@@ -160,7 +160,7 @@ impl SecurityMessage {
 pub(crate) struct CrossShardLoanSecurity {
     /// The accounts of other shards that have passed an inquiry.
     pub(crate) confirmed: BTreeSet<AccountId>,
-    pub(crate) links: BTreeMap<SecurityLink, BorrowerLinkState>,
+    pub(crate) links: BTreeMap<SecurityLink, RemoteSecurityBorrowerState>,
     /// The links whose latest request has no report yet.
     pub(crate) unacknowledged: BTreeSet<SecurityLink>,
     pub(crate) commitments: BTreeMap<PartyCommitmentKey, PartyCommitment>,
@@ -174,13 +174,13 @@ pub(crate) struct CrossShardLoanSecurity {
 
 impl CrossShardLoanSecurity {
     /// Returns a link's state, which is empty if nothing has been exchanged yet.
-    pub(crate) fn state(&self, link: &SecurityLink) -> BorrowerLinkState {
+    pub(crate) fn link_state(&self, link: &SecurityLink) -> RemoteSecurityBorrowerState {
         self.links.get(link).copied().unwrap_or_default()
     }
 
     /// Returns the total of a loan's calls that are not collected yet.
     pub(crate) fn uncollected_calls_total(&self, loan_id: LoanId) -> Money {
-        let links = self.links.range(SecurityLink::first_of(loan_id)..);
+        let links = self.links.range(SecurityLink::lowest_for_loan(loan_id)..);
         links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called).sum()
     }
 

@@ -85,7 +85,7 @@ pub(crate) struct Collateral {
 }
 
 impl Collateral {
-    pub(crate) fn value(&self) -> Money {
+    pub(crate) fn latest_valuation(&self) -> Money {
         self.valuations.last().map_or(Money::ZERO, |(_, value)| *value)
     }
 }

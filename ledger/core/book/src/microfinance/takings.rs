@@ -4,7 +4,7 @@
 //! that day. Repayments clear arrears first. A surplus over one period's minimum does not count towards the
 //! next. The days after the last complete period have no minimum, because everything is due on the final date.
 
-use super::amortisation::Amortisation;
+use super::amortisation::ExpectedAmortisation;
 use super::terms::{TakingsTerms, divide_rounded};
 use crate::loan::classes::Classes;
 use crate::loan::control::{Position, Role};
@@ -44,7 +44,7 @@ pub(crate) struct TakingsLoan {
     pub(crate) product_version: u32,
     pub(crate) terms: TakingsTerms,
     pub(crate) disbursed_on: Day,
-    pub(crate) amortisation: Amortisation,
+    pub(crate) amortisation: ExpectedAmortisation,
     /// The repayments by period, up to the last period that has any.
     pub(crate) periods: Vec<PeriodRepayments>,
     /// The total repaid, including recoveries.
@@ -81,7 +81,7 @@ impl TakingsLoan {
             product_version: product.1,
             terms,
             disbursed_on: today,
-            amortisation: Amortisation::solve_effective_rate(&terms, today),
+            amortisation: ExpectedAmortisation::solve_effective_rate(&terms, today),
             periods: Vec::new(),
             repaid: Money::ZERO,
             repaid_unidentified: Money::ZERO,
@@ -94,8 +94,8 @@ impl TakingsLoan {
     }
 
     /// Returns the amount that the borrower owes, also after a write-off.
-    pub(crate) fn owed(&self) -> Money {
-        self.terms.total() - self.repaid
+    pub(crate) fn amount_owed(&self) -> Money {
+        self.terms.total_repayable() - self.repaid
     }
 
     /// Returns the amount disbursed less the principal repaid before any write-off.
@@ -105,11 +105,11 @@ impl TakingsLoan {
     }
 
     /// Returns the principal on the balance sheet.
-    pub(crate) fn principal(&self) -> Money {
+    pub(crate) fn carrying_principal(&self) -> Money {
         if self.repaid_at_write_off.is_some() { Money::ZERO } else { self.principal_before_write_off() }
     }
 
-    pub(crate) fn recovered(&self) -> Money {
+    pub(crate) fn recovered_amount(&self) -> Money {
         self.repaid_at_write_off.map_or(Money::ZERO, |before| self.repaid - before)
     }
 
@@ -118,29 +118,29 @@ impl TakingsLoan {
         let role = if self.repaid_at_write_off.is_some() { Role::WrittenOff } else { Role::Principal };
         position[role] = self.principal_before_write_off();
         position[Role::InterestIncome] = -self.fee_earned;
-        position[Role::Recovery] = -self.recovered();
+        position[Role::Recovery] = -self.recovered_amount();
         position[Role::ProvisionExpense] = self.provision;
         position[Role::Provision] = -self.provision;
         position
     }
 
     /// Returns the number of whole periods in the given number of days.
-    fn periods_in(&self, days: i32) -> usize {
+    fn whole_periods_in(&self, days: i32) -> usize {
         usize::try_from(days.checked_div(i32::from(self.terms.period_days)).unwrap_or(0)).unwrap_or(0)
     }
 
     /// Returns the number of periods that have a minimum.
     fn period_count(&self) -> usize {
-        self.periods_in(self.disbursed_on.days_until(self.terms.final_on))
+        self.whole_periods_in(self.disbursed_on.days_until(self.terms.final_on))
     }
 
     /// Returns the period of a day, which is also the number of minimums that fell due before it.
-    fn period_of(&self, day: Day) -> usize {
-        self.periods_in(self.disbursed_on.days_until(day).saturating_sub(1)).min(self.period_count())
+    fn period_index_of(&self, day: Day) -> usize {
+        self.whole_periods_in(self.disbursed_on.days_until(day).saturating_sub(1)).min(self.period_count())
     }
 
     /// Returns the last day of a period.
-    fn due_on(&self, period: usize) -> Day {
+    fn period_due_date(&self, period: usize) -> Day {
         let count = i64::try_from(period).unwrap_or(i64::MAX).saturating_add(1);
         let due_on = self.disbursed_on.plus_days(count.saturating_mul(i64::from(self.terms.period_days)));
         due_on.map_or(self.terms.final_on, |day| day.min(self.terms.final_on))
@@ -152,8 +152,8 @@ impl TakingsLoan {
 
     /// Returns the unpaid minimums that fell due before a day, or, if negative, the amount that counts towards
     /// that day's period. The result is not capped at the amount owed.
-    fn shortfall(&self, day: Day) -> Money {
-        let ended = self.period_of(day);
+    fn minimum_payment_shortfall(&self, day: Day) -> Money {
+        let ended = self.period_index_of(day);
         let paid = |period: usize| self.periods.get(period).map_or(Money::ZERO, |paid| paid.amount);
         let unpaid = |unpaid: Money, period| (unpaid + self.minimum_payment() - paid(period)).or_zero();
         (0..ended).fold(Money::ZERO, unpaid) - paid(ended)
@@ -161,7 +161,7 @@ impl TakingsLoan {
 
     /// Returns the amount that is overdue on a day, and the number of days since its oldest part fell due.
     pub(crate) fn arrears(&self, day: Day) -> (Money, u32) {
-        let (owed, shortfall) = (self.owed(), self.shortfall(day).or_zero());
+        let (owed, shortfall) = (self.amount_owed(), self.minimum_payment_shortfall(day).or_zero());
         let overdue = if day > self.terms.final_on { owed } else { shortfall.min(owed) };
         if overdue.is_zero() {
             return (Money::ZERO, 0);
@@ -170,7 +170,9 @@ impl TakingsLoan {
             self.terms.final_on
         } else {
             let unpaid = shortfall.to_amount().get().div_ceil(self.terms.minimum.get().max(1));
-            self.due_on(self.period_of(day).saturating_sub(usize::try_from(unpaid).unwrap_or(usize::MAX)))
+            self.period_due_date(
+                self.period_index_of(day).saturating_sub(usize::try_from(unpaid).unwrap_or(usize::MAX)),
+            )
         };
         (overdue, since.days_until(day).unsigned_abs())
     }
@@ -178,22 +180,22 @@ impl TakingsLoan {
     /// Returns the next due date from a day on and the amount that must still be repaid by then, without
     /// arrears.
     pub(crate) fn next_due(&self, day: Day) -> Option<(Day, Money)> {
-        let not_overdue = self.owed() - self.arrears(day).0;
+        let not_overdue = self.amount_owed() - self.arrears(day).0;
         if !not_overdue.is_positive() || self.repaid_at_write_off.is_some() {
             return None;
         }
-        let due_on = self.due_on(self.period_of(day));
+        let due_on = self.period_due_date(self.period_index_of(day));
         if self.minimum_payment().is_zero() || due_on == self.terms.final_on {
             return Some((self.terms.final_on, not_overdue));
         }
-        let counted = (-self.shortfall(day)).or_zero();
+        let counted = (-self.minimum_payment_shortfall(day)).or_zero();
         Some((due_on, (self.minimum_payment() - counted).or_zero().min(not_overdue)))
     }
 
     /// Records a repayment of at most the amount owed.
     pub(crate) fn repay(&mut self, amount: Money, on: Day) {
-        assert!(amount <= self.owed(), "a repayment never exceeds the amount owed");
-        let period = self.period_of(on);
+        assert!(amount <= self.amount_owed(), "a repayment never exceeds the amount owed");
+        let period = self.period_index_of(on);
         if self.periods.len() <= period {
             self.periods.resize(period.saturating_add(1), PeriodRepayments::default());
         }
@@ -204,7 +206,7 @@ impl TakingsLoan {
     /// Reverses a repayment that was made on a day. What that day's period lacks comes from the latest ones.
     pub(crate) fn refund(&mut self, amount: Money, paid_on: Day) {
         assert!(amount <= self.repaid, "a refund never exceeds the amount repaid");
-        let (first, days) = (self.period_of(paid_on), self.disbursed_on.days_until(paid_on));
+        let (first, days) = (self.period_index_of(paid_on), self.disbursed_on.days_until(paid_on));
         let mut rest = amount;
         for period in [first].into_iter().chain((0..self.periods.len()).rev()) {
             let Some(paid) = self.periods.get_mut(period) else { continue };
@@ -222,7 +224,8 @@ impl TakingsLoan {
         self.as_of = self.as_of.max(day);
         self.fee_earned = self.amortisation.fee_earned(self.repaid_at_write_off.unwrap_or(self.repaid));
         let (overdue, days_past_due) = self.arrears(self.as_of);
-        self.provision = percent_of(self.principal(), classes.provision_of(classes.class(days_past_due)));
+        self.provision =
+            percent_of(self.carrying_principal(), classes.provision_of(classes.class(days_past_due)));
         let retries_collection = overdue.is_positive() && self.repaid_at_write_off.is_none();
         let last_unchanged =
             if retries_collection { Some(self.as_of) } else { self.next_due(self.as_of).map(|(on, _)| on) };

@@ -5,9 +5,9 @@
 //! repayment. Only the last sale of an interval can have repaid less than the share.
 
 use super::takings::TakingsLoan;
-use super::terms::{LEDGER_POSTING_CODES, share_of};
+use super::terms::{LEDGER_POSTING_CODES, share_of_sale};
 use crate::loan::money::Money;
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::quantity::{Timestamp, TransferId};
 use crate::reversal::is_reversal;
 use crate::transfer::{Transfer, TransferFlags};
@@ -51,15 +51,15 @@ pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
     [0, code].contains(&loan.terms.sale_code)
         && !LEDGER_POSTING_CODES.contains(&code)
         && !record.flags.contains(TransferFlags::IMPORTED)
-        && customer(record.debit_account_id) != customer(record.credit_account_id)
+        && customer_id_of(record.debit_account_id) != customer_id_of(record.credit_account_id)
         && !is_reversal(record)
 }
 
 impl TakingsLoan {
     /// Returns the loan's share of a credit, regardless of the amount owed.
-    pub(crate) fn share_of(&self, record: &Transfer) -> Money {
+    pub(crate) fn share_of_credit(&self, record: &Transfer) -> Money {
         if is_sale(record, self) {
-            share_of(record.amount, self.terms.share_millionths())
+            share_of_sale(record.amount, self.terms.share_millionths())
         } else {
             Money::ZERO
         }
@@ -69,11 +69,11 @@ impl TakingsLoan {
 impl TakingsAccount {
     /// Returns the index of the loan that sales currently repay.
     pub(crate) fn active_loan_index(&self) -> Option<usize> {
-        self.loans.iter().position(|loan| loan.owed().is_positive())
+        self.loans.iter().position(|loan| loan.amount_owed().is_positive())
     }
 
-    pub(crate) fn owed(&self) -> Money {
-        self.loans.iter().map(TakingsLoan::owed).sum()
+    pub(crate) fn total_owed(&self) -> Money {
+        self.loans.iter().map(TakingsLoan::amount_owed).sum()
     }
 
     /// Updates the intervals after a change at a timestamp, by which `repaid` was repaid.
@@ -95,8 +95,8 @@ impl TakingsAccount {
         let loan = self.loans.get(interval.loan)?;
         let amount = match interval.end {
             Some((end, _)) if end < sale.timestamp => return None,
-            Some((end, repaid)) if end == sale.timestamp => repaid.min(loan.share_of(sale)),
-            Some(_) | None => loan.share_of(sale),
+            Some((end, repaid)) if end == sale.timestamp => repaid.min(loan.share_of_credit(sale)),
+            Some(_) | None => loan.share_of_credit(sale),
         };
         Some(SaleReversalRefund {
             loan: interval.loan,
@@ -109,7 +109,7 @@ impl TakingsAccount {
     pub(crate) fn refund_for_unidentified(&self, reversal: &Transfer) -> Option<SaleReversalRefund> {
         let index = self.loans.iter().rposition(|loan| loan.repaid_unidentified.is_positive())?;
         let loan = self.loans.get(index)?;
-        let share = share_of(reversal.amount, loan.terms.share_millionths());
+        let share = share_of_sale(reversal.amount, loan.terms.share_millionths());
         Some(SaleReversalRefund { loan: index, amount: share.min(loan.repaid_unidentified), paid_on: None })
     }
 }

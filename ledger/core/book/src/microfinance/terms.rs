@@ -81,7 +81,7 @@ impl TakingsTerms {
     }
 
     /// Returns the amount plus the fee. The terms must be valid.
-    pub(crate) fn total(&self) -> Money {
+    pub(crate) fn total_repayable(&self) -> Money {
         Money::from_minor(self.total_minor())
     }
 
@@ -109,6 +109,6 @@ impl TakingsTerms {
 }
 
 /// Returns a share of a sale, rounded down.
-pub(crate) fn share_of(sale: Amount, millionths: u128) -> Money {
+pub(crate) fn share_of_sale(sale: Amount, millionths: u128) -> Money {
     Money::from_minor(sale.get().saturating_mul(millionths) / MILLION)
 }

@@ -316,7 +316,7 @@ AgreementAction {
     }
     /// Changes the value date of a transfer on a deposit, with the resulting interest correction.
     ValueTransfer "value_transfer" Lend AboveAmount {
-        action: AgreementAction::ValueTransfer { correction, .. } => correction.map_or(0, Correction::gross),
+        action: AgreementAction::ValueTransfer { correction, .. } => correction.map_or(0, Correction::gross_amount),
         area: Deposits, routing: Account,
         fields: &["transfer_id", "value_on", "interest", "tax"],
         example: r#""account_id":1,"transfer_id":50,"value_on":"2026-03-02""#,

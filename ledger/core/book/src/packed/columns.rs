@@ -31,14 +31,14 @@ pub(super) struct PackedRows {
     bits: Box<[u8]>,
 }
 
-fn values(row: &[u8]) -> impl Iterator<Item = u32> {
+fn column_values(row: &[u8]) -> impl Iterator<Item = u32> {
     row.as_chunks::<COLUMN_BYTES>().0.iter().map(|bytes| u32::from_le_bytes(*bytes))
 }
 
-fn layout_of(rows: &[u8], row_bytes: usize) -> Box<[PackedColumn]> {
+fn compute_column_layout(rows: &[u8], row_bytes: usize) -> Box<[PackedColumn]> {
     let mut ranges = vec![(u32::MAX, 0_u32); row_bytes / COLUMN_BYTES];
     for row in rows.chunks_exact(row_bytes) {
-        for ((min, max), value) in ranges.iter_mut().zip(values(row)) {
+        for ((min, max), value) in ranges.iter_mut().zip(column_values(row)) {
             (*min, *max) = (value.min(*min), value.max(*max));
         }
     }
@@ -53,12 +53,12 @@ impl PackedRows {
     /// Packs consecutive rows of `row_bytes` each, which must be a positive multiple of [`COLUMN_BYTES`].
     pub(super) fn pack(rows: &[u8], row_bytes: usize) -> Self {
         assert!(row_bytes.is_multiple_of(COLUMN_BYTES), "a row consists of whole columns");
-        let layout = layout_of(rows, row_bytes);
+        let layout = compute_column_layout(rows, row_bytes);
         let row_bits: usize = layout.iter().map(|column| usize::from(column.width)).sum();
         let mut bits = Vec::with_capacity((row_bits * (rows.len() / row_bytes)).div_ceil(8) + WINDOW_BYTES);
         let (mut buffer, mut buffered_bits) = (0_u64, 0_u8);
         for row in rows.chunks_exact(row_bytes) {
-            for (column, value) in layout.iter().zip(values(row)) {
+            for (column, value) in layout.iter().zip(column_values(row)) {
                 buffer |= u64::from(value - column.min) << buffered_bits;
                 buffered_bits += column.width;
                 if buffered_bits >= 32 {

@@ -26,7 +26,7 @@ fn bucket_of(hash: u32, buckets: usize) -> usize {
 impl PackedIndex {
     /// Moves the entries of cold slots here from a hash table, which shrinks.
     pub(crate) fn take_from(&mut self, index: &mut SlotIndex, is_cold: &dyn Fn(u32) -> bool) {
-        let mut entries = index.extract(is_cold);
+        let mut entries = index.extract_matching(is_cold);
         if entries.is_empty() {
             return;
         }

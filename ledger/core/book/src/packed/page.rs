@@ -72,15 +72,16 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
         }
     }
 
-    fn unpack(&self, position: usize) -> T {
+    fn unpack_record(&self, position: usize) -> T {
         let mut record = T::new_zeroed();
         self.cold.read(position, record.as_mut_bytes());
         record
     }
 
     #[cold]
-    fn unpacked(&self) -> &[T] {
-        self.unpacked.get_or_init(|| (0..self.cold_len).map(|position| self.unpack(position)).collect())
+    fn unpacked_cold_records(&self) -> &[T] {
+        self.unpacked
+            .get_or_init(|| (0..self.cold_len).map(|position| self.unpack_record(position)).collect())
     }
 
     /// Returns a record. If it is cold, calls `on_unpack`.
@@ -89,7 +90,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
             HotOrColdPosition::Hot(position) => &self.hot[position],
             HotOrColdPosition::Cold(position) => {
                 on_unpack();
-                &self.unpacked()[position]
+                &self.unpacked_cold_records()[position]
             }
         }
     }
@@ -100,7 +101,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
             HotOrColdPosition::Hot(position) => &mut self.hot[position],
             HotOrColdPosition::Cold(position) => {
                 on_unpack();
-                self.unpacked();
+                self.unpacked_cold_records();
                 self.is_modified = true;
                 &mut self.unpacked.get_mut().expect("the page was just unpacked")[position]
             }
@@ -111,9 +112,10 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     pub(crate) fn read(&self, index: usize) -> T {
         match self.locate(index) {
             HotOrColdPosition::Hot(position) => self.hot[position],
-            HotOrColdPosition::Cold(position) => {
-                self.unpacked.get().map_or_else(|| self.unpack(position), |unpacked| unpacked[position])
-            }
+            HotOrColdPosition::Cold(position) => self
+                .unpacked
+                .get()
+                .map_or_else(|| self.unpack_record(position), |unpacked| unpacked[position]),
         }
     }
 

@@ -97,11 +97,11 @@ fn filter_bits(id: u128) -> [(usize, u64); 4] {
 impl IdIndex {
     /// Returns the slots of an id, in ascending order.
     #[inline]
-    pub(crate) fn find(&self, id: u128) -> Vec<u64> {
-        if id > self.highest { Vec::new() } else { self.search(id) }
+    pub(crate) fn find_slots(&self, id: u128) -> Vec<u64> {
+        if id > self.highest { Vec::new() } else { self.search_levels(id) }
     }
 
-    fn search(&self, id: u128) -> Vec<u64> {
+    fn search_levels(&self, id: u128) -> Vec<u64> {
         let mut slots = Vec::new();
         for level in &self.levels {
             let leaves = level.leaves.range(..=(id, u64::MAX)).rev().map(|(_, leaf)| leaf);
@@ -127,7 +127,7 @@ impl IdIndex {
         }
         let bytes = self.unstored.get(&leaf.page).cloned();
         let bytes = bytes.unwrap_or_else(|| {
-            self.storage().read_cached(Table::RetiredIds.number(), self.shared_page_number(leaf.page))
+            self.page_source().read_cached(Table::RetiredIds.number(), self.shared_page_number(leaf.page))
         });
         let len = usize::from(leaf.len);
         if passed.is_none() {
@@ -146,7 +146,7 @@ impl IdIndex {
         slots.extend(entries.take_while(|entry| entry.0 == id).map(|entry| entry.1));
     }
 
-    fn storage(&self) -> &CachedPageSource {
+    fn page_source(&self) -> &CachedPageSource {
         self.storage.as_ref().expect("an index with leaves has a checkpoint")
     }
 
@@ -159,14 +159,14 @@ impl IdIndex {
     pub(crate) fn insert(&mut self, mut entries: Vec<IdSlotEntry>) {
         let Some(highest) = entries.iter().map(|entry| entry.0).max() else { return };
         self.highest = self.highest.max(highest);
-        let existing: Vec<IdSlotEntry> = self.level(0).leaves.keys().copied().collect();
+        let existing: Vec<IdSlotEntry> = self.ensure_level(0).leaves.keys().copied().collect();
         for first in existing {
             entries.extend(self.take_leaf(0, first));
         }
         self.write_leaves(0, entries);
     }
 
-    fn level(&mut self, depth: usize) -> &mut LeafLevel {
+    fn ensure_level(&mut self, depth: usize) -> &mut LeafLevel {
         if self.levels.len() <= depth {
             self.levels.resize_with(depth + 1, LeafLevel::default);
         }
@@ -182,7 +182,7 @@ impl IdIndex {
         let next = level.leaves.range((Bound::Excluded(level.cursor), Bound::Unbounded)).next();
         let Some((&first, &leaf)) = next.or_else(|| level.leaves.first_key_value()) else { return false };
         self.levels[depth].cursor = first;
-        let below = &self.level(depth + 1).leaves;
+        let below = &self.ensure_level(depth + 1).leaves;
         let straddling = below.range(..first).next_back().filter(|(_, other)| other.last >= first);
         let overlapping = straddling.into_iter().chain(below.range(first..=leaf.last));
         let mut overlapping: Vec<IdSlotEntry> =
@@ -213,7 +213,7 @@ impl IdIndex {
             self.free.push(leaf.page);
             bytes
         } else {
-            Arc::new(self.storage().read(Table::RetiredIds.number(), self.shared_page_number(leaf.page)))
+            Arc::new(self.page_source().read(Table::RetiredIds.number(), self.shared_page_number(leaf.page)))
         };
         (0..usize::from(leaf.len)).map(|position| entry_at(&bytes, position)).collect()
     }
@@ -242,7 +242,7 @@ impl IdIndex {
                 .unwrap_or_else(PoisonError::into_inner)
                 .remove(&(page % CACHED_BLOOM_FILTERS_MAX));
             let len = u16::try_from(part.len()).expect("a leaf has fewer than 2^16 entries");
-            self.level(depth).leaves.insert(part[0], Leaf { last: part[part.len() - 1], page, len });
+            self.ensure_level(depth).leaves.insert(part[0], Leaf { last: part[part.len() - 1], page, len });
         }
     }
 

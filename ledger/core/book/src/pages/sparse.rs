@@ -34,7 +34,7 @@ impl ResidencyBitmap {
         before + count_set_bits(self.0[index / WORD_BITS] & ((1 << (index % WORD_BITS)) - 1))
     }
 
-    pub(super) fn count(&self) -> usize {
+    pub(super) fn resident_count(&self) -> usize {
         self.0.iter().map(|word| count_set_bits(*word)).sum()
     }
 }
@@ -48,7 +48,7 @@ pub(super) struct SparsePage<T> {
 impl<T: Copy> SparsePage<T> {
     /// Keeps the resident ones of all records of a page.
     pub(super) fn new(residency: ResidencyBitmap, all: &[T]) -> Self {
-        let mut records = Vec::with_capacity(residency.count());
+        let mut records = Vec::with_capacity(residency.resident_count());
         let resident = all.iter().enumerate().filter(|(index, _)| residency.contains(*index));
         records.extend(resident.map(|(_, record)| *record));
         Self { residency, records }

@@ -61,12 +61,12 @@ fn page_number(page: usize) -> u32 {
 }
 
 impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
-    fn storage(&self) -> (&CachedPageSource, u16) {
+    fn page_source_and_table(&self) -> (&CachedPageSource, u16) {
         let (storage, table) = self.storage.as_ref().expect("a table with evicted records has a checkpoint");
         (storage, *table)
     }
 
-    fn record_in(bytes: &[u8], index_in_page: usize) -> T {
+    fn read_record_from_page(bytes: &[u8], index_in_page: usize) -> T {
         let read = T::read_from_prefix(&bytes[index_in_page * size_of::<T>()..]);
         read.ok().map(|(record, _)| record).expect("a page holds all of its records")
     }
@@ -74,15 +74,15 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Reads a record from the checkpoint.
     #[cold]
     pub(super) fn read_evicted(&self, page: usize, index_in_page: usize) -> T {
-        let (storage, table) = self.storage();
-        Self::record_in(&storage.read_cached(table, page_number(page)), index_in_page)
+        let (storage, table) = self.page_source_and_table();
+        Self::read_record_from_page(&storage.read_cached(table, page_number(page)), index_in_page)
     }
 
     /// Reads all records of a page from the checkpoint, without filling the cache.
     pub(super) fn stored_records(&self, page: usize) -> Vec<T> {
-        let (storage, table) = self.storage();
+        let (storage, table) = self.page_source_and_table();
         let bytes = storage.read(table, page_number(page));
-        (0..PER_PAGE).map(|index_in_page| Self::record_in(&bytes, index_in_page)).collect()
+        (0..PER_PAGE).map(|index_in_page| Self::read_record_from_page(&bytes, index_in_page)).collect()
     }
 }
 
@@ -168,15 +168,15 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     }
 
     /// Returns the resident records of a page with their slots, including the empty ones after the table's end.
-    fn resident_in(&self, page: usize) -> impl Iterator<Item = (usize, T)> {
+    fn resident_records_in_page(&self, page: usize) -> impl Iterator<Item = (usize, T)> {
         let count = if matches!(self.table.pages[page], StoredPage::Absent) { 0 } else { PER_PAGE };
         let slots = (page * PER_PAGE..).take(count);
         slots.filter(|slot| self.is_resident(*slot)).map(|slot| (slot, self.read(slot)))
     }
 
     /// Returns the records that are in memory, with their slots.
-    pub(crate) fn resident(&self) -> impl Iterator<Item = (usize, T)> {
-        let records = (0..self.table.pages.len()).flat_map(|page| self.resident_in(page));
+    pub(crate) fn resident_records(&self) -> impl Iterator<Item = (usize, T)> {
+        let records = (0..self.table.pages.len()).flat_map(|page| self.resident_records_in_page(page));
         records.filter(|(slot, _)| *slot < self.len())
     }
 
@@ -184,7 +184,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     pub(crate) fn evicted_count(&self) -> usize {
         let evicted = |page: &StoredPage<T, PER_PAGE>| match page {
             StoredPage::Plain(_) | StoredPage::Packed(_) => 0,
-            StoredPage::Sparse(page) => PER_PAGE - page.residency.count(),
+            StoredPage::Sparse(page) => PER_PAGE - page.residency.resident_count(),
             StoredPage::Absent => PER_PAGE,
         };
         self.table.pages.iter().map(evicted).sum()
@@ -209,7 +209,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     /// resident ones. Fewer are not worth reading the page for.
     pub(crate) fn select_cold_slots(&self, page: usize, is_cold: &dyn Fn(usize, &T) -> bool) -> Vec<usize> {
         let (mut resident, mut cold) = (0, Vec::new());
-        for (slot, record) in self.resident_in(page) {
+        for (slot, record) in self.resident_records_in_page(page) {
             resident += 1;
             if is_cold(slot, &record) {
                 cold.push(slot);
@@ -225,13 +225,13 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         for slots in slots.chunk_by(|one, other| one / PER_PAGE == other / PER_PAGE) {
             let page = slots[0] / PER_PAGE;
             // The page was filled after the last freeze if the checkpoint does not have it.
-            let (storage, table) = self.table.storage();
+            let (storage, table) = self.table.page_source_and_table();
             if (page + 1) * PER_PAGE > self.len() || storage.source.hash(table, page_number(page)).is_none() {
                 continue;
             }
             let (mut records, mut residency) =
                 (self.table.stored_records(page), ResidencyBitmap::empty(PER_PAGE));
-            for (slot, record) in self.resident_in(page) {
+            for (slot, record) in self.resident_records_in_page(page) {
                 let stored = &mut records[slot % PER_PAGE];
                 if slots.binary_search(&slot).is_ok() && stored.as_bytes() == record.as_bytes() {
                     evicted.push((slot, record));
@@ -240,7 +240,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                     *stored = record;
                 }
             }
-            match residency.count() {
+            match residency.resident_count() {
                 0 => self.table.pages[page] = StoredPage::Absent,
                 count if count == PER_PAGE => {}
                 _ => {
@@ -261,7 +261,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 self.table.page_records(page)[..count].iter().for_each(|record| sink(record.as_bytes()));
                 continue;
             }
-            let known = matches!(stored, StoredPage::Absent).then(|| self.table.storage());
+            let known = matches!(stored, StoredPage::Absent).then(|| self.table.page_source_and_table());
             match known.and_then(|(storage, table)| storage.source.hash(table, page_number(page))) {
                 Some(hash) => sink(&hash),
                 None => sink(&Sha256::digest(page_bytes(&self.table.page_records(page)))[..16]),
@@ -269,9 +269,9 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         }
     }
 
-    /// See [`PagedTable::pack`].
-    pub(crate) fn pack(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
-        self.table.pack(is_cold);
+    /// See [`PagedTable::pack_cold_records`].
+    pub(crate) fn pack_cold_records(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
+        self.table.pack_cold_records(is_cold);
     }
 
     pub(crate) fn release_unpacked(&mut self) {
@@ -304,7 +304,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     pub(crate) fn unrestored_count(&self) -> usize {
         let evicted = |layout: &PageResidency| match layout {
             PageResidency::Resident => 0,
-            PageResidency::Sparse(residency) => PER_PAGE.saturating_sub(residency.count()),
+            PageResidency::Sparse(residency) => PER_PAGE.saturating_sub(residency.resident_count()),
             PageResidency::Absent => PER_PAGE,
         };
         self.layouts.iter().map(evicted).sum()
@@ -331,7 +331,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Returns the resident records of the most recently restored page. Those past the table's end are empty.
     pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (usize, T)> {
-        self.resident_in(self.table.pages.len() - 1)
+        self.resident_records_in_page(self.table.pages.len() - 1)
     }
 
     /// See [`PagedTable::restore_len`].

@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// A record of which eight fit in a page.
 type LargeRecord = [[u64; 32]; 32];
 type LargeTable = TieredTable<LargeRecord, { per_page::<LargeRecord>() }>;
-const TABLE: Table = Table::LoanRecords;
+const TEST_TABLE: Table = Table::LoanRecords;
 
 #[derive(Clone, Default)]
 struct StoredPages(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
@@ -29,7 +29,7 @@ impl PageSource for StoredPages {
 }
 
 impl StoredPages {
-    fn storage(&self) -> Arc<CachedPageSource> {
+    fn page_source(&self) -> Arc<CachedPageSource> {
         Arc::new(CachedPageSource::new(Arc::new(self.clone())))
     }
 
@@ -44,30 +44,30 @@ impl StoredPages {
         table.freeze();
         meanwhile(table);
         while table.has_frozen() {
-            table.take_frozen(TABLE, pages.len() + 2, &mut pages);
+            table.take_frozen(TEST_TABLE, pages.len() + 2, &mut pages);
         }
         self.0.extend(pages.into_iter().map(|page| ((page.table.number(), page.page), Arc::new(page.bytes))));
-        table.attach(&self.storage(), TABLE);
+        table.attach(&self.page_source(), TEST_TABLE);
         layout.bytes
     }
 
     fn restore(&self, layout: &[u8], len: usize) -> LargeTable {
         let mut table = LargeTable::new();
         let skipped = table.decode_layout(&mut FieldReader::new(layout)).unwrap();
-        table.attach(&self.storage(), TABLE);
+        table.attach(&self.page_source(), TEST_TABLE);
         for (page, _) in (0..).zip(skipped).filter(|(_, is_skipped)| !is_skipped) {
-            table.restore_page(&self.0[&(TABLE.number(), page)]);
+            table.restore_page(&self.0[&(TEST_TABLE.number(), page)]);
         }
         assert!(table.restore_len(len));
         table
     }
 }
 
-fn random(step: usize, salt: u128) -> usize {
+fn pseudo_random(step: usize, salt: u128) -> usize {
     usize::try_from(hash_of(u128::try_from(step).unwrap() << 8 | salt)).unwrap()
 }
 
-fn values(table: &LargeTable) -> Vec<u64> {
+fn last_word_of_each_record(table: &LargeTable) -> Vec<u64> {
     table.values().map(|record| record[31][31]).collect()
 }
 
@@ -87,21 +87,22 @@ fn eviction_changes_no_record_checkpoint_or_digest() {
             let record = [[u64::try_from(table.len()).unwrap(); 32]; 32];
             assert_eq!(table.push(record), plain.push(record));
         }
-        let (at_freeze, slot) = (values(&plain), random(round, 1) % plain.len());
+        let (at_freeze, slot) = (last_word_of_each_record(&plain), pseudo_random(round, 1) % plain.len());
         plain.get_mut(slot)[31][31] += 1_000;
         let layout = checkpoint.take_checkpoint(&mut table, |table| table.get_mut(slot)[31][31] += 1_000);
         let mut restored = checkpoint.restore(&layout, at_freeze.len());
-        assert_eq!(values(&restored), at_freeze, "round {round}");
+        assert_eq!(last_word_of_each_record(&restored), at_freeze, "round {round}");
         if round % 4 == 3 {
             restored.get_mut(slot)[31][31] += 1_000;
             table = restored;
         }
-        let is_cold = |other: &usize| *other == slot || !random(round * 100 + other, 2).is_multiple_of(3);
+        let is_cold =
+            |other: &usize| *other == slot || !pseudo_random(round * 100 + other, 2).is_multiple_of(3);
         let cold: Vec<usize> = (0..table.len()).filter(is_cold).collect();
         table.evict(&cold);
         assert!(table.is_resident(slot), "a record that differs from the checkpoint stays in memory");
-        assert_eq!(table.resident().count() + table.evicted_count(), table.len());
-        assert_eq!(values(&table), values(&plain), "round {round}");
+        assert_eq!(table.resident_records().count() + table.evicted_count(), table.len());
+        assert_eq!(last_word_of_each_record(&table), last_word_of_each_record(&plain), "round {round}");
         most_evicted = most_evicted.max(table.evicted_count());
     }
     assert!(most_evicted > 50, "only {most_evicted} records were evicted");
@@ -117,8 +118,8 @@ fn stored_index_finds_every_slot_of_every_id() {
     let mut slot = 0_u64;
     for round in 0..30 {
         let mut batch = Vec::new();
-        for _ in 0..=random(round, 3) % 120 {
-            let drawn = u128::try_from(random(usize::try_from(slot).unwrap(), 4)).unwrap();
+        for _ in 0..=pseudo_random(round, 3) % 120 {
+            let drawn = u128::try_from(pseudo_random(usize::try_from(slot).unwrap(), 4)).unwrap();
             // Ascending ids, random ids, and a few ids with many slots.
             let id = [(1 << 40) + u128::from(slot), drawn, drawn % 5][round % 3];
             model.entry(id).or_default().push(slot);
@@ -132,13 +133,15 @@ fn stored_index_finds_every_slot_of_every_id() {
             layout = checkpoint.take_checkpoint(&mut table, |_| {});
             // The pages of the older checkpoint's leaves are intact in the newer one.
             let (old, mixed) = (older.restore(&older_layout, 0), checkpoint.restore(&older_layout, 0));
-            assert!(model.keys().step_by(29).all(|id| old.ids[1].find(*id) == mixed.ids[1].find(*id)));
+            assert!(
+                model.keys().step_by(29).all(|id| old.ids[1].find_slots(*id) == mixed.ids[1].find_slots(*id))
+            );
             table = checkpoint.restore(&layout, 0);
         }
     }
     assert!(slot > 1_200, "the index has three levels");
     for (id, slots) in &model {
-        assert_eq!(table.ids[1].find(*id), *slots, "id {id}");
-        assert_eq!(table.ids[1].find(id + 1).is_empty(), !model.contains_key(&(id + 1)));
+        assert_eq!(table.ids[1].find_slots(*id), *slots, "id {id}");
+        assert_eq!(table.ids[1].find_slots(id + 1).is_empty(), !model.contains_key(&(id + 1)));
     }
 }

@@ -30,7 +30,7 @@ impl FieldWriter {
         self.bytes.extend_from_slice(text.as_bytes());
     }
 
-    fn file(&mut self, file: &BatchFile) {
+    fn batch_file(&mut self, file: &BatchFile) {
         self.u128(file.key);
         for text in [&file.message_id, &file.initiator, &file.format, &file.submitted_by] {
             self.text(text);
@@ -48,20 +48,20 @@ impl FieldWriter {
         self.u8(u8::from(file.needs_release));
     }
 
-    fn progress(&mut self, progress: &BatchProgress) {
+    fn batch_progress(&mut self, progress: &BatchProgress) {
         self.u64(progress.position);
         self.u64(progress.taken);
         self.u128(progress.taken_sum.get());
         self.u64(progress.refused);
     }
 
-    fn entry(&mut self, entry: &BatchEntry) {
-        self.file(&entry.file);
+    fn batch_entry(&mut self, entry: &BatchEntry) {
+        self.batch_file(&entry.file);
         self.u16(entry.state.number());
         self.i32(entry.next_on.get());
         self.text(&entry.released_by);
         self.text(&entry.cancelled_by);
-        self.progress(&entry.progress);
+        self.batch_progress(&entry.progress);
         self.u64(entry.submitted_at.get());
         self.u64(entry.changed_at.get());
         self.u64(entry.goes_since.get());
@@ -190,7 +190,7 @@ impl BatchOrder {
         match self {
             Self::Enter(file) => {
                 writer.u8(TAG_REGISTER_FILE);
-                writer.file(file);
+                writer.batch_file(file);
             }
             Self::Release { key, by } | Self::Cancel { key, by } => {
                 writer.u8(if matches!(self, Self::Release { .. }) {
@@ -204,7 +204,7 @@ impl BatchOrder {
             Self::Report { key, progress, next } => {
                 writer.u8(TAG_REPORT_PROGRESS);
                 writer.u128(*key);
-                writer.progress(progress);
+                writer.batch_progress(progress);
                 let (number, day) = match next {
                     Next::GoesOn => (TAG_NEXT_CONTINUE, BusinessDate::ZERO),
                     Next::WaitsFor(day) => (TAG_NEXT_WAIT_FOR_DAY, *day),
@@ -281,7 +281,7 @@ impl BatchReply {
         writer.u64(self.outcome.timestamp.get());
         writer.u16(self.outcome.status.number());
         if let Some(entry) = &self.entry {
-            writer.entry(entry);
+            writer.batch_entry(entry);
         }
         writer.bytes
     }
@@ -309,7 +309,7 @@ impl Batches {
                 entry.file.message_id.len() <= TEXT_BYTES_MAX,
                 "registered message ids are within the length limit"
             );
-            writer.entry(entry);
+            writer.batch_entry(entry);
         }
         if self.standing != StandingInstructions::default() {
             writer.standing_instructions(&self.standing);
@@ -322,11 +322,11 @@ impl Batches {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
             let mut writer = FieldWriter::default();
-            writer.file(&entry.file);
+            writer.batch_file(&entry.file);
             writer.u16(entry.state.number());
             writer.text(&entry.released_by);
             writer.text(&entry.cancelled_by);
-            writer.progress(&entry.progress);
+            writer.batch_progress(&entry.progress);
             sink(&writer.bytes);
         }
         if self.standing != StandingInstructions::default() {

@@ -253,7 +253,7 @@ impl Batches {
     /// Returns a message for each invariant violation. Empty if all entries are valid.
     pub fn audit(&self) -> Vec<String> {
         let files = self.by_key.iter().filter_map(|(key, entry)| entry.violated_invariant(*key));
-        files.chain(self.standing.audit()).collect()
+        files.chain(self.standing.invariant_violations()).collect()
     }
 
     /// Applies a command. A rejected command changes nothing.

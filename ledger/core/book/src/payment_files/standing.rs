@@ -145,7 +145,7 @@ impl StandingInstructions {
     }
 
     /// Returns a message for each invariant violation.
-    pub(super) fn audit(&self) -> impl Iterator<Item = String> {
+    pub(super) fn invariant_violations(&self) -> impl Iterator<Item = String> {
         self.by_name.iter().filter_map(|(name, instruction)| instruction.violated_invariant(name))
     }
 
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
     use crate::quantity::Timestamp;
 
-    fn day(text: &str) -> BusinessDate {
+    fn parse_business_date(text: &str) -> BusinessDate {
         BusinessDate::new(Day::parse(text).unwrap().number())
     }
 
@@ -229,7 +229,7 @@ mod tests {
             loan_id: 0,
             amount: Some(Amount::new(500)),
             ledger: LedgerCode::new(156),
-            first_on: day("2026-01-31"),
+            first_on: parse_business_date("2026-01-31"),
             every: Period { unit: PeriodUnit::Month, every: 1 },
             last_on: None,
             given_by: "anna".into(),
@@ -246,12 +246,19 @@ mod tests {
         };
         assert_eq!(days(&rent_instruction()), ["2026-01-31", "2026-02-28", "2026-03-31", "2026-04-30"]);
         let fortnight = Period { unit: PeriodUnit::Week, every: 2 };
-        let short = Instruction { every: fortnight, last_on: Some(day("2026-02-28")), ..rent_instruction() };
+        let short = Instruction {
+            every: fortnight,
+            last_on: Some(parse_business_date("2026-02-28")),
+            ..rent_instruction()
+        };
         assert_eq!(days(&short), ["2026-01-31", "2026-02-14", "2026-02-28"]);
-        assert!(short.falls_on(day("2026-02-14")) && !short.falls_on(day("2026-02-15")));
+        assert!(
+            short.falls_on(parse_business_date("2026-02-14"))
+                && !short.falls_on(parse_business_date("2026-02-15"))
+        );
         // Far in the future, the due date is still found exactly.
-        let late = rent_instruction().next_after(day("2120-05-30")).unwrap();
-        assert_eq!(late, day("2120-05-31"));
+        let late = rent_instruction().next_after(parse_business_date("2120-05-30")).unwrap();
+        assert_eq!(late, parse_business_date("2120-05-31"));
     }
 
     #[test]
@@ -277,10 +284,14 @@ mod tests {
         assert_eq!(apply(create(rent_instruction())), BatchStatus::Exists);
         let more = Instruction { amount: Some(Amount::new(501)), ..rent_instruction() };
         assert_eq!(apply(create(more)), BatchStatus::ExistsWithDifferentContent);
-        let begin = |on: &str| BatchOrder::Begin { day: day(on) };
+        let begin = |on: &str| BatchOrder::Begin { day: parse_business_date(on) };
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Created);
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Exists);
-        let late = Instruction { name: "LATE".into(), first_on: day("2026-02-28"), ..rent_instruction() };
+        let late = Instruction {
+            name: "LATE".into(),
+            first_on: parse_business_date("2026-02-28"),
+            ..rent_instruction()
+        };
         assert_eq!(apply(create(late)), BatchStatus::DayHasBegun);
         assert_eq!(apply(withdraw("")), BatchStatus::ReleaserMustBeNamed);
         assert_eq!(apply(withdraw("bo")), BatchStatus::Created);
@@ -290,7 +301,10 @@ mod tests {
         );
         let standing = batches.standing_instructions();
         assert_eq!(standing.find(Which::OfDay).found.len(), 1, "that day's file is unchanged");
-        assert_eq!((standing.next_on(), standing.last_started_day()), (None, day("2026-02-28")));
+        assert_eq!(
+            (standing.next_on(), standing.last_started_day()),
+            (None, parse_business_date("2026-02-28"))
+        );
         assert_eq!(batches.audit(), Vec::<String>::new());
         let decoded = Batches::from_bytes(&batches.to_bytes()).unwrap();
         assert_eq!(decoded, batches);

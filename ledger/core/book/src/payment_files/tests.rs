@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn file(needs_approval: bool) -> BatchFile {
+fn sample_batch_file(needs_approval: bool) -> BatchFile {
     BatchFile {
         key: 7,
         message_id: "SALARIES-1".into(),
@@ -18,17 +18,17 @@ fn apply_and_get_status(batches: &mut Batches, command: &BatchOrder) -> BatchSta
     batches.take(command, Timestamp::new(9)).outcome.status
 }
 
-fn by(name: &str) -> String {
+fn actor_name(name: &str) -> String {
     name.to_owned()
 }
 
 #[test]
 fn one_key_has_one_content() {
     let mut batches = Batches::default();
-    let register = BatchOrder::Enter(Box::new(file(false)));
+    let register = BatchOrder::Enter(Box::new(sample_batch_file(false)));
     assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Created);
     assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Exists);
-    let other = BatchOrder::Enter(Box::new(BatchFile { content: [1; 32], ..file(false) }));
+    let other = BatchOrder::Enter(Box::new(BatchFile { content: [1; 32], ..sample_batch_file(false) }));
     assert_eq!(apply_and_get_status(&mut batches, &other), BatchStatus::ExistsWithDifferentContent);
 }
 
@@ -36,11 +36,11 @@ fn one_key_has_one_content() {
 fn same_content_requires_same_totals() {
     let mut batches = Batches::default();
     let register = |file| BatchOrder::Enter(Box::new(file));
-    assert_eq!(apply_and_get_status(&mut batches, &register(file(false))), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &register(sample_batch_file(false))), BatchStatus::Created);
     for other in [
-        BatchFile { sum: Amount::new(1), ..file(false) },
-        BatchFile { items: 2, ..file(false) },
-        BatchFile { ledger: LedgerCode::new(156), ..file(false) },
+        BatchFile { sum: Amount::new(1), ..sample_batch_file(false) },
+        BatchFile { items: 2, ..sample_batch_file(false) },
+        BatchFile { ledger: LedgerCode::new(156), ..sample_batch_file(false) },
     ] {
         let command = register(other);
         assert_eq!(apply_and_get_status(&mut batches, &command), BatchStatus::ExistsWithDifferentContent);
@@ -48,16 +48,20 @@ fn same_content_requires_same_totals() {
         assert_eq!(legacy_reply.outcome.status, BatchStatus::Exists);
     }
     // A different submitter or date does not make it a different file.
-    let resubmitted = BatchFile { submitted_by: by("bo"), first_on: BusinessDate::new(9), ..file(true) };
+    let resubmitted = BatchFile {
+        submitted_by: actor_name("bo"),
+        first_on: BusinessDate::new(9),
+        ..sample_batch_file(true)
+    };
     assert_eq!(apply_and_get_status(&mut batches, &register(resubmitted)), BatchStatus::Exists);
-    assert_eq!(batches.get(7).map(|entry| &entry.file), Some(&file(false)));
+    assert_eq!(batches.get(7).map(|entry| &entry.file), Some(&sample_batch_file(false)));
 }
 
 #[test]
 fn overlong_text_is_rejected() {
     let mut batches = Batches::default();
     let with_id_length = |length: usize| {
-        BatchOrder::Enter(Box::new(BatchFile { message_id: "x".repeat(length), ..file(false) }))
+        BatchOrder::Enter(Box::new(BatchFile { message_id: "x".repeat(length), ..sample_batch_file(false) }))
     };
     assert_eq!(
         apply_and_get_status(&mut batches, &with_id_length(TEXT_BYTES_MAX + 1)),
@@ -72,13 +76,13 @@ fn overlong_text_is_rejected() {
 fn approval_requires_a_second_user() {
     let mut batches = Batches::default();
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(true)))),
+        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(true)))),
         BatchStatus::Created
     );
     let progress = BatchProgress::default();
     let report = BatchOrder::Report { key: 7, progress, next: Next::Done };
     assert_eq!(apply_and_get_status(&mut batches, &report), BatchStatus::AwaitsRelease);
-    let approve = |name| BatchOrder::Release { key: 7, by: by(name) };
+    let approve = |name| BatchOrder::Release { key: 7, by: actor_name(name) };
     assert_eq!(apply_and_get_status(&mut batches, &approve("")), BatchStatus::ReleaserMustBeNamed);
     assert_eq!(apply_and_get_status(&mut batches, &approve("anna")), BatchStatus::ReleaserMustNotBeSubmitter);
     assert_eq!(apply_and_get_status(&mut batches, &approve("bo")), BatchStatus::Created);
@@ -91,10 +95,10 @@ fn approval_requires_a_second_user() {
 #[test]
 fn cancellation_is_final() {
     let mut batches = Batches::default();
-    let cancel = BatchOrder::Cancel { key: 7, by: by("anna") };
+    let cancel = BatchOrder::Cancel { key: 7, by: actor_name("anna") };
     assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::NotFound);
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(false)))),
+        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(false)))),
         BatchStatus::Created
     );
     let excessive = BatchProgress { taken: 4, ..BatchProgress::default() };
@@ -111,14 +115,14 @@ fn cancellation_is_final() {
 #[test]
 fn final_report_records_where_cancelled_file_stopped() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(false))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(false))));
     let report = |position, taken| {
         let progress = BatchProgress { position, taken, ..BatchProgress::default() };
         BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
     };
     assert_eq!(apply_and_get_status(&mut batches, &report(1, 1)), BatchStatus::Created);
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Cancel { key: 7, by: by("bo") }),
+        apply_and_get_status(&mut batches, &BatchOrder::Cancel { key: 7, by: actor_name("bo") }),
         BatchStatus::Created
     );
     assert_eq!(
@@ -144,7 +148,7 @@ fn throughput_is_measured_from_the_last_pause() {
         let progress = BatchProgress { position, ..BatchProgress::default() };
         BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
     };
-    let many = BatchFile { items: 100, ..file(false) };
+    let many = BatchFile { items: 100, ..sample_batch_file(false) };
     assert_eq!(apply_at(5, &BatchOrder::Enter(Box::new(many))), (5, 0));
     assert_eq!(apply_at(6, &report(10)), (5, 0));
     assert_eq!(apply_at(600, &report(30)), (600, 30), "the run was interrupted");
@@ -155,11 +159,11 @@ fn throughput_is_measured_from_the_last_pause() {
 #[test]
 fn audit_detects_invariant_violations() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(true))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(true))));
     assert_eq!(batches.audit(), Vec::<String>::new());
     let corruptions: [fn(&mut BatchEntry); 4] = [
         |entry| entry.state = BatchState::GoesOn,
-        |entry| (entry.state, entry.released_by) = (BatchState::Done, by("bo")),
+        |entry| (entry.state, entry.released_by) = (BatchState::Done, actor_name("bo")),
         |entry| entry.progress.position = 4,
         |entry| entry.file.key = 8,
     ];
@@ -173,10 +177,10 @@ fn audit_detects_invariant_violations() {
 #[test]
 fn held_file_is_decided_once_and_voided_before_cancellation() {
     let mut batches = Batches::default();
-    let held = |key| BatchFile { key, acceptance: Acceptance::Held, ..file(false) };
+    let held = |key| BatchFile { key, acceptance: Acceptance::Held, ..sample_batch_file(false) };
     let decide = |key, decision| BatchOrder::Decide { key, decision };
     let done = |key| BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
-    let cancel = |key| BatchOrder::Cancel { key, by: by("anna") };
+    let cancel = |key| BatchOrder::Cancel { key, by: actor_name("anna") };
     assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::NotFound);
     for key in [7, 8] {
         assert_eq!(
@@ -184,7 +188,7 @@ fn held_file_is_decided_once_and_voided_before_cancellation() {
             BatchStatus::Created
         );
     }
-    let plain = BatchFile { key: 9, ..file(false) };
+    let plain = BatchFile { key: 9, ..sample_batch_file(false) };
     assert_eq!(apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(plain))), BatchStatus::Created);
     assert_eq!(apply_and_get_status(&mut batches, &decide(9, Decision::Post)), BatchStatus::NotHeld);
     assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::Created);
@@ -205,8 +209,8 @@ fn held_file_is_decided_once_and_voided_before_cancellation() {
 #[test]
 fn registry_commands_and_replies_round_trip() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(true))));
-    apply_and_get_status(&mut batches, &BatchOrder::Release { key: 7, by: by("bo") });
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(true))));
+    apply_and_get_status(&mut batches, &BatchOrder::Release { key: 7, by: actor_name("bo") });
     let progress = BatchProgress { position: 2, taken: 1, taken_sum: Amount::new(5), refused: 1 };
     let next = Next::WaitsFor(BusinessDate::new(20_000));
     apply_and_get_status(&mut batches, &BatchOrder::Report { key: 7, progress, next });
@@ -215,9 +219,9 @@ fn registry_commands_and_replies_round_trip() {
     assert_eq!(Batches::from_bytes(&[]).unwrap(), Batches::default());
     assert!(Batches::from_bytes(&bytes[1..]).is_err());
     for command in [
-        BatchOrder::Enter(Box::new(file(true))),
-        BatchOrder::Release { key: 7, by: by("bo") },
-        BatchOrder::Cancel { key: 7, by: by("bo") },
+        BatchOrder::Enter(Box::new(sample_batch_file(true))),
+        BatchOrder::Release { key: 7, by: actor_name("bo") },
+        BatchOrder::Cancel { key: 7, by: actor_name("bo") },
         BatchOrder::Report { key: 7, progress, next },
         BatchOrder::Decide { key: 7, decision: Decision::Void },
     ] {
@@ -227,6 +231,6 @@ fn registry_commands_and_replies_round_trip() {
         assert_eq!(BatchOrder::decode(&bytes), Ok(command));
         assert!(BatchOrder::decode(&bytes[..bytes.len() - 1]).is_err());
     }
-    let unknown = batches.take(&BatchOrder::Cancel { key: 1, by: by("bo") }, Timestamp::new(12));
+    let unknown = batches.take(&BatchOrder::Cancel { key: 1, by: actor_name("bo") }, Timestamp::new(12));
     assert_eq!(BatchReply::decode(&unknown.encode()), Some(unknown));
 }

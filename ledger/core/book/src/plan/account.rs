@@ -89,11 +89,12 @@ impl PlanningView<'_> {
         if !opening.has_balance() {
             return None;
         }
-        let transfer = opening.transfer(request.account);
+        let transfer = opening.opening_balance_transfer(request.account);
         let (timestamp, chain, initiator) = (request.timestamp, Timestamp::ZERO, Originator::Client);
         let transfer_request = TransferRequest { transfer: &transfer, timestamp, chain, initiator };
-        let existing =
-            self.record(transfer.id).map(|existing| self.transfer_exists(transfer_request, existing).status);
+        let existing = self
+            .find_record(transfer.id)
+            .map(|existing| self.transfer_exists(transfer_request, existing).status);
         let was_posted = existing == Some(CreateTransferStatus::Exists) && !opening.has_two_sides();
         (!was_posted).then_some(Status::ExistsWithDifferentOpeningBalance)
     }

@@ -45,11 +45,11 @@ impl PlanningView<'_> {
         }
         let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(plan) };
         // Transfers replayed from an export refer to the ids of another ledger.
-        let is_known = || !request.has(TransferFlags::IMPORTED) || self.record(payment).is_some();
+        let is_known = || !request.has_flags(TransferFlags::IMPORTED) || self.find_record(payment).is_some();
         if is_bank_id(payment.get()) && is_known() {
             return request.reject_with(Status::TakesBackTheBanksOwn);
         }
-        if !request.has(TransferFlags::IMPORTED) && self.reverses_nothing(request.transfer, payment) {
+        if !request.has_flags(TransferFlags::IMPORTED) && self.reverses_nothing(request.transfer, payment) {
             return request.reject_with(Status::TakesBackNothing);
         }
         if self.is_partial_reversal(request, payment, (events, index)) {
@@ -65,7 +65,7 @@ impl PlanningView<'_> {
         let state = |slot: AccountSlot| {
             let account = self.account(slot);
             let is_checked = account.flags.contains(AccountFlags::RESTRICTED);
-            if is_checked { None } else { self.book.purposes.customers.restriction(account.id) }
+            if is_checked { None } else { self.book.purposes.customers.restricted_state(account.id) }
         };
         let (payer, payee) = (state(plan.debit), state(plan.credit));
         let is_closed = payee == Some(CustomerState::Closed);
@@ -90,7 +90,7 @@ impl PlanningView<'_> {
         context: (&[Transfer], usize),
     ) -> bool {
         // A reversal replayed from an export was complete when it was first applied.
-        if request.has(TransferFlags::IMPORTED) {
+        if request.has_flags(TransferFlags::IMPORTED) {
             return false;
         }
         let claims = &self.book.receivables;
@@ -103,7 +103,7 @@ impl PlanningView<'_> {
             return !has_operation
                 && !matches!(self.book.payment_steps.get(&id), Some(PaymentStep::TakesBack(_)));
         }
-        let paid = self.record(payment).filter(|paid| is_exchange_leg(paid));
+        let paid = self.find_record(payment).filter(|paid| is_exchange_leg(paid));
         paid.is_some_and(|paid| !self.reverses_all_legs(paid.user_data_128, context))
     }
 
@@ -138,7 +138,7 @@ impl PlanningView<'_> {
 
     /// Returns the leg of an exchange that a transfer reverses.
     fn reversed_leg(&self, reversal: &Transfer, exchange: u128) -> Option<&Transfer> {
-        let leg = self.record(TransferId::new(reversal.user_data_128))?;
+        let leg = self.find_record(TransferId::new(reversal.user_data_128))?;
         let is_mirrored = (leg.debit_account_id, leg.credit_account_id, leg.amount, leg.ledger)
             == (reversal.credit_account_id, reversal.debit_account_id, reversal.amount, reversal.ledger);
         (is_exchange_leg(leg) && leg.user_data_128 == exchange && is_mirrored).then_some(leg)

@@ -26,7 +26,7 @@ impl PlanningView<'_> {
         };
         let reserved = pending.transfer.amount;
         let base_record = Transfer { timestamp: request.timestamp, ..pending.transfer };
-        let (record, effect) = if request.has(TransferFlags::POST_PENDING_TRANSFER) {
+        let (record, effect) = if request.has_flags(TransferFlags::POST_PENDING_TRANSFER) {
             if transfer.amount > reserved {
                 return request.reject_with(Status::ExceedsPendingTransferAmount);
             }

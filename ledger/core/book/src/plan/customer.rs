@@ -4,7 +4,7 @@
 use super::PlanningView;
 use crate::account::Account;
 use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::plan::PaymentToCheck;
 use crate::quantity::Amount;
 use crate::status::CreateTransferStatus;
@@ -25,12 +25,12 @@ impl PlanningView<'_> {
         if record.state != CustomerState::Active {
             return Some(CreateTransferStatus::CustomerMayNotPay);
         }
-        if record.ledger != debit.ledger || customer(payee) == customer(debit.id) {
+        if record.ledger != debit.ledger || customer_id_of(payee) == customer_id_of(debit.id) {
             return None;
         }
         let sees_chains = self.book.behaviour().counts_chain_members_sequentially();
         let planned = entry.accounts.iter().filter(|_| !sees_chains).map(|slot| {
-            self.overlay.map_or(0, |overlay| overlay.spent_by(self.book.accounts.get(*slot).id).0)
+            self.overlay.map_or(0, |overlay| overlay.planned_debit_totals(self.book.accounts.get(*slot).id).0)
         });
         let additional = planned.fold(amount.get(), u128::saturating_add);
         let (spent_today, spent_this_year) = entry.spent_on(today);
@@ -65,7 +65,7 @@ impl PlanningView<'_> {
             return Some(CreateTransferStatus::CustomerIsClosed);
         }
         let limit = entry.record.balance_max.filter(|_| entry.record.ledger == credit.ledger)?;
-        if customer(debit.id) == customer(credit.id) {
+        if customer_id_of(debit.id) == customer_id_of(credit.id) {
             return None;
         }
         let holdings = entry

@@ -34,7 +34,7 @@ impl PlanningView<'_> {
 /// Returns the status for an id that was permanently rejected. A cross-shard payment gets the other shard's
 /// original reason again wherever a single book would repeat it.
 fn previous_failure_status(request: TransferRequest<'_>, tombstone: &Transfer) -> Status {
-    if !request.has(TransferFlags::TO_OTHER_SHARD) {
+    if !request.has_flags(TransferFlags::TO_OTHER_SHARD) {
         return Status::IdAlreadyFailed;
     }
     let stored_status = u16::try_from(tombstone.user_data_32).ok().and_then(Status::from_number);

@@ -29,7 +29,7 @@ pub(crate) use spending::SpendingKind;
 pub(crate) use view::{PendingState, PlannedChainChanges, PlanningView};
 
 /// A rejection: the status code and the timestamp returned to the client.
-pub(crate) type Rejected<S> = Outcome<S>;
+pub(crate) type RejectedOutcome<S> = Outcome<S>;
 
 /// A validated account to create.
 pub(crate) struct AccountPlan {
@@ -76,7 +76,7 @@ impl TransferPlan {
     }
 
     /// Returns the open pending transfer that this plan creates.
-    pub(crate) fn pending(&self) -> Pending {
+    pub(crate) fn to_pending(&self) -> Pending {
         Pending { transfer: self.record, chain: self.chain, debit: self.debit, credit: self.credit }
     }
 }
@@ -98,11 +98,11 @@ const NO_OVERFLOW_INVARIANT: &str = "planning verified that the sum does not ove
 const RESERVATION_INVARIANT: &str =
     "a reservation remains in its account's pending balance until it is resolved";
 
-fn add(balance: &mut Amount, amount: Amount) {
+fn add_to_balance(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_add(amount).expect(NO_OVERFLOW_INVARIANT);
 }
 
-fn subtract(balance: &mut Amount, amount: Amount) {
+fn subtract_from_balance(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_sub(amount).expect(RESERVATION_INVARIANT);
 }
 
@@ -110,19 +110,19 @@ impl BalanceEffect {
     #[inline]
     pub(crate) fn apply_to_debit_account(&self, account: &mut Account, amount: Amount) {
         match self {
-            BalanceEffect::Post => add(&mut account.debits_posted, amount),
+            BalanceEffect::Post => add_to_balance(&mut account.debits_posted, amount),
             BalanceEffect::Reserve(flags) => {
-                add(&mut account.debits_pending, amount);
+                add_to_balance(&mut account.debits_pending, amount);
                 if flags.contains(TransferFlags::CLOSING_DEBIT) {
                     account.flags = account.flags.with(AccountFlags::CLOSED);
                 }
             }
             BalanceEffect::Settle { reserved } => {
-                subtract(&mut account.debits_pending, *reserved);
-                add(&mut account.debits_posted, amount);
+                subtract_from_balance(&mut account.debits_pending, *reserved);
+                add_to_balance(&mut account.debits_posted, amount);
             }
             BalanceEffect::Release { reserved, flags } => {
-                subtract(&mut account.debits_pending, *reserved);
+                subtract_from_balance(&mut account.debits_pending, *reserved);
                 if flags.contains(TransferFlags::CLOSING_DEBIT) {
                     account.flags = account.flags.without(AccountFlags::CLOSED);
                 }
@@ -133,19 +133,19 @@ impl BalanceEffect {
     #[inline]
     pub(crate) fn apply_to_credit_account(&self, account: &mut Account, amount: Amount) {
         match self {
-            BalanceEffect::Post => add(&mut account.credits_posted, amount),
+            BalanceEffect::Post => add_to_balance(&mut account.credits_posted, amount),
             BalanceEffect::Reserve(flags) => {
-                add(&mut account.credits_pending, amount);
+                add_to_balance(&mut account.credits_pending, amount);
                 if flags.contains(TransferFlags::CLOSING_CREDIT) {
                     account.flags = account.flags.with(AccountFlags::CLOSED);
                 }
             }
             BalanceEffect::Settle { reserved } => {
-                subtract(&mut account.credits_pending, *reserved);
-                add(&mut account.credits_posted, amount);
+                subtract_from_balance(&mut account.credits_pending, *reserved);
+                add_to_balance(&mut account.credits_posted, amount);
             }
             BalanceEffect::Release { reserved, flags } => {
-                subtract(&mut account.credits_pending, *reserved);
+                subtract_from_balance(&mut account.credits_pending, *reserved);
                 if flags.contains(TransferFlags::CLOSING_CREDIT) {
                     account.flags = account.flags.without(AccountFlags::CLOSED);
                 }
@@ -156,11 +156,11 @@ impl BalanceEffect {
 
 /// Builds a rejection with the event's own timestamp.
 #[inline]
-pub(crate) fn reject<S>(status: S, timestamp: Timestamp) -> Rejected<S> {
+pub(crate) fn reject<S>(status: S, timestamp: Timestamp) -> RejectedOutcome<S> {
     Outcome { timestamp, status }
 }
 
 /// A rejection from planning an account.
-pub(crate) type AccountRejected = Rejected<CreateAccountStatus>;
+pub(crate) type AccountRejected = RejectedOutcome<CreateAccountStatus>;
 /// A rejection from planning a transfer.
-pub(crate) type TransferRejected = Rejected<CreateTransferStatus>;
+pub(crate) type TransferRejected = RejectedOutcome<CreateTransferStatus>;

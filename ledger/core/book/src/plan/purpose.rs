@@ -60,14 +60,15 @@ impl PlanningView<'_> {
             return Some(Status::ExceedsHolds);
         }
         let rule = agreements.rule.as_ref()?;
-        if !rule.allows(payee, code) {
+        if !rule.allows_payee(payee, code) {
             return Some(Status::PayeeNotAllowed);
         }
         if rule.from.is_some_and(|from| today < from) || rule.until.is_some_and(|until| today > until) {
             return Some(Status::OutsideDatesOfRule);
         }
         let overlay = self.overlay.filter(|_| !self.book.behaviour().counts_chain_members_sequentially());
-        let (planned_spending, payments) = overlay.map_or((0, 0), |overlay| overlay.spent_by(debit.id));
+        let (planned_spending, payments) =
+            overlay.map_or((0, 0), |overlay| overlay.planned_debit_totals(debit.id));
         let exceeds = |limit: Option<Amount>, before: u128| {
             let sum = before.saturating_add(planned_spending).saturating_add(amount.get());
             limit.is_some_and(|limit| sum > limit.get())
@@ -75,7 +76,7 @@ impl PlanningView<'_> {
         if rule.payment_max.is_some_and(|limit| amount > limit) {
             return Some(Status::ExceedsPaymentMax);
         }
-        if exceeds(rule.day_max, agreements.spent_on(today)) {
+        if exceeds(rule.day_max, agreements.amount_spent_on(today)) {
             return Some(Status::ExceedsDayMax);
         }
         if exceeds(rule.total_max, agreements.spent) {

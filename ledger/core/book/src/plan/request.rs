@@ -20,7 +20,7 @@ impl TransferRequest<'_> {
         Err(reject(status, self.timestamp))
     }
 
-    pub(super) fn has(&self, flags: TransferFlags) -> bool {
+    pub(super) fn has_flags(&self, flags: TransferFlags) -> bool {
         self.transfer.flags.contains(flags)
     }
 }

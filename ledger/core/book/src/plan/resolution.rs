@@ -32,7 +32,7 @@ impl PlanningView<'_> {
         if amount > reserved.amount {
             return request.reject_with(Status::ExceedsPendingTransferAmount);
         }
-        if request.has(TransferFlags::VOID_PENDING_TRANSFER) && amount < reserved.amount {
+        if request.has_flags(TransferFlags::VOID_PENDING_TRANSFER) && amount < reserved.amount {
             return request.reject_with(Status::PendingTransferHasDifferentAmount);
         }
         let pending = match self.pending_state(pending_id) {
@@ -53,7 +53,7 @@ impl PlanningView<'_> {
     }
 
     fn resolution_timestamp(&self, request: TransferRequest<'_>) -> Result<Timestamp, TransferRejected> {
-        if !request.has(TransferFlags::IMPORTED) {
+        if !request.has_flags(TransferFlags::IMPORTED) {
             return Ok(request.timestamp);
         }
         let timestamp = request.transfer.timestamp;
@@ -69,7 +69,7 @@ impl PlanningView<'_> {
         let Transfer { debit_account_id, credit_account_id, .. } = pending.transfer;
         let is_relied_on =
             is_clearing(debit_account_id) || (is_clearing(credit_account_id) && !self.book.has_client_posts);
-        if request.has(TransferFlags::VOID_PENDING_TRANSFER) || is_relied_on {
+        if request.has_flags(TransferFlags::VOID_PENDING_TRANSFER) || is_relied_on {
             return Ok(());
         }
         if self.account(pending.debit).flags.contains(AccountFlags::CLOSED) {
@@ -172,7 +172,7 @@ fn resolution_plan(
         flags: transfer.flags,
         timestamp,
     };
-    let effect = if request.has(TransferFlags::VOID_PENDING_TRANSFER) {
+    let effect = if request.has_flags(TransferFlags::VOID_PENDING_TRANSFER) {
         BalanceEffect::Release { reserved: reserved.amount, flags: reserved.flags }
     } else {
         BalanceEffect::Settle { reserved: reserved.amount }

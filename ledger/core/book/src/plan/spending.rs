@@ -6,7 +6,7 @@ use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
 use crate::customer::CustomerState;
 use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::pendings::Pending;
 use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
@@ -73,7 +73,7 @@ impl PlanningView<'_> {
             Some(PaymentStep::TakesBack(payment)) => Some(*payment),
             Some(PaymentStep::GivenUp) => None,
             None if !self.book.behaviour().exempts_reversals_from_limits()
-                || request.has(TransferFlags::PENDING) =>
+                || request.has_flags(TransferFlags::PENDING) =>
             {
                 None
             }
@@ -126,8 +126,8 @@ impl PlanningView<'_> {
     /// Returns whether an id was permanently rejected, by this shard or another.
     fn is_permanently_rejected(&self, id: TransferId) -> bool {
         let voids = |resolving: &Transfer| resolving.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
-        self.record(id).is_some_and(|record| record.flags.contains(TransferFlags::BURNED))
-            || self.resolution(id).is_some_and(voids)
+        self.find_record(id).is_some_and(|record| record.flags.contains(TransferFlags::BURNED))
+            || self.resolving_transfer(id).is_some_and(voids)
     }
 
     /// Returns whether a transfer reverses a payment that moved no money. For a cross-shard payment, the
@@ -143,7 +143,7 @@ impl PlanningView<'_> {
     /// Returns the payment with this id if it moved money. A reservation qualifies if it carried a payment to
     /// another shard.
     fn completed_payment(&self, id: TransferId) -> Option<CompletedPayment> {
-        let record = *self.record(id).filter(|record| record.is_transfer())?;
+        let record = *self.find_record(id).filter(|record| record.is_transfer())?;
         if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             return None;
         }
@@ -151,7 +151,7 @@ impl PlanningView<'_> {
         let mut at = PaymentTimestamps { counted: record.timestamp, posted: record.timestamp };
         if record.flags.contains(TransferFlags::PENDING) {
             let resolving =
-                self.resolution(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
+                self.resolving_transfer(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
             if !resolving.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
                 return None;
             }
@@ -211,7 +211,7 @@ impl Book {
             account,
             slot,
             ledger: record.ledger,
-            is_to_others: customer(account) != customer(counterparty),
+            is_to_others: customer_id_of(account) != customer_id_of(counterparty),
             today: self.spending_day(record.timestamp),
             paid: pays,
             returned: refunded,

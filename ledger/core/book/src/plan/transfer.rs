@@ -48,7 +48,7 @@ impl PlanningView<'_> {
         if request.initiator.may_not_use_id(transfer.id.get()) {
             return request.reject_with(Status::IdMustNotBeTheBanksOwn);
         }
-        if let Some(existing) = self.record(transfer.id) {
+        if let Some(existing) = self.find_record(transfer.id) {
             return Err(self.transfer_exists(request, existing));
         }
         if transfer.flags.intersects(resolution_flags) {
@@ -104,7 +104,7 @@ impl PlanningView<'_> {
         if transfer.ledger != debit.ledger {
             return request.reject_with(Status::TransferMustHaveTheSameLedgerAsAccounts);
         }
-        let is_reservation = request.has(TransferFlags::PENDING);
+        let is_reservation = request.has_flags(TransferFlags::PENDING);
         let is_control_account = |account| {
             request.initiator == Originator::Client
                 && self.book.loans.is_closed_to_clients(account, is_reservation)
@@ -125,7 +125,7 @@ impl PlanningView<'_> {
         request: TransferRequest<'_>,
         sides: TransferAccounts<'_>,
     ) -> Result<Timestamp, TransferRejected> {
-        if !request.has(TransferFlags::IMPORTED) {
+        if !request.has_flags(TransferFlags::IMPORTED) {
             return Ok(request.timestamp);
         }
         let timestamp = request.transfer.timestamp;
@@ -160,7 +160,7 @@ impl PlanningView<'_> {
     ) -> Result<SpendingKind, TransferRejected> {
         let TransferAccounts { debit, credit, .. } = sides;
         let fits = |balance: Amount| balance.checked_add(amount).is_some();
-        if request.has(TransferFlags::PENDING) {
+        if request.has_flags(TransferFlags::PENDING) {
             if !fits(debit.debits_pending) {
                 return request.reject_with(Status::OverflowsDebitsPending);
             }
@@ -258,7 +258,7 @@ impl PlanningView<'_> {
     #[inline]
     fn bound_plus_limit(&self, slot: AccountSlot, account: &Account, bound: Amount) -> Amount {
         if account.flags.contains(AccountFlags::HAS_LIMIT) {
-            return bound.checked_add(self.limit(slot)).unwrap_or(Amount::MAX);
+            return bound.checked_add(self.account_limit(slot)).unwrap_or(Amount::MAX);
         }
         bound
     }
@@ -269,11 +269,11 @@ impl PlanningView<'_> {
 fn moved_amount(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
     let mut amount = request.transfer.amount;
     // The other shard checks the balance of the account that a clearing account represents.
-    if request.has(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
+    if request.has_flags(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
         let available = sides.debit.credits_posted.saturating_sub(pending_plus_posted_debits(sides.debit));
         amount = amount.min(available);
     }
-    if request.has(TransferFlags::BALANCING_CREDIT) && !is_clearing(sides.credit.id) {
+    if request.has_flags(TransferFlags::BALANCING_CREDIT) && !is_clearing(sides.credit.id) {
         let available = sides.credit.debits_posted.saturating_sub(pending_plus_posted_credits(sides.credit));
         amount = amount.min(available);
     }

@@ -9,7 +9,7 @@ use crate::book::Book;
 use crate::customer::Customer;
 use crate::home::{Home, home};
 use crate::loan::money::Money;
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::pendings::Pending;
 use crate::plan::{AccountPlan, BalanceEffect, TransferPlan};
 use crate::prefetch::Prefetch;
@@ -51,7 +51,8 @@ impl PlannedChainChanges {
             && let Some(existing) = customers.owner_of(account.id)
         {
             account.flags = account.flags.with(AccountFlags::RESTRICTED);
-            let planned = self.customers.entry(customer(account.id)).or_insert_with(|| existing.clone());
+            let planned =
+                self.customers.entry(customer_id_of(account.id)).or_insert_with(|| existing.clone());
             planned.accounts.insert(slot);
         }
         self.accounts.insert(slot, account);
@@ -62,7 +63,7 @@ impl PlannedChainChanges {
 
     /// Returns the sum and count of the planned debits from an account. Before behaviour version 5, every
     /// such transfer counts, whatever its purpose.
-    pub(crate) fn spent_by(&self, account: AccountId) -> (u128, u32) {
+    pub(crate) fn planned_debit_totals(&self, account: AccountId) -> (u128, u32) {
         let spends = |record: &&Transfer| record.debit_account_id == account && record.pending_id.is_zero();
         self.records.values().filter(spends).fold((0, 0), |(sum, count), record| {
             (sum.saturating_add(record.amount.get()), count.saturating_add(1))
@@ -78,12 +79,12 @@ impl PlannedChainChanges {
             self.restrictions
                 .entry(change.slot)
                 .or_insert_with(|| account_restrictions.clone())
-                .record(&change);
+                .record_spending(&change);
         }
         if change.is_to_others
             && let Some(existing) = book.purposes.customers.owner_of(change.account)
         {
-            let number = customer(change.account);
+            let number = customer_id_of(change.account);
             self.customers.entry(number).or_insert_with(|| existing.clone()).record_change(&change);
         }
     }
@@ -122,7 +123,7 @@ impl PlannedChainChanges {
         self.records.insert(plan.record.id, plan.record);
         self.last_transfer_timestamp = plan.record.timestamp;
         if plan.record.flags.contains(TransferFlags::PENDING) {
-            self.pendings.insert(plan.record.id, plan.pending());
+            self.pendings.insert(plan.record.id, plan.to_pending());
         }
         if !plan.record.pending_id.is_zero() {
             self.pendings.remove(&plan.record.pending_id);
@@ -176,13 +177,13 @@ impl<'a> PlanningView<'a> {
 
     /// Returns the account's customer, if the customer has a record.
     pub(crate) fn customer_of(&self, account: AccountId) -> Option<&'a Customer> {
-        let planned = self.overlay.and_then(|overlay| overlay.customers.get(&customer(account)));
+        let planned = self.overlay.and_then(|overlay| overlay.customers.get(&customer_id_of(account)));
         planned.or_else(|| self.book.purposes.customers.owner_of(account))
     }
 
     /// Returns the limit of an account that has one.
     #[cold]
-    pub(crate) fn limit(&self, slot: AccountSlot) -> Amount {
+    pub(crate) fn account_limit(&self, slot: AccountSlot) -> Amount {
         match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
             Some(limit) => *limit,
             None => self.book.accounts.limit(slot),
@@ -201,7 +202,7 @@ impl<'a> PlanningView<'a> {
     /// Returns the record with this id, however old: a transfer or a burned id marker. Also returns an
     /// in-flight cross-shard payment, which will get a record.
     #[inline]
-    pub(crate) fn record(&self, id: TransferId) -> Option<&'a Transfer> {
+    pub(crate) fn find_record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(overlay) = self.overlay
             && let Some(record) = overlay.records.get(&id)
         {
@@ -211,18 +212,18 @@ impl<'a> PlanningView<'a> {
             Some(record) => Some(record),
             None => match self.book.pendings.get_unrecorded(id) {
                 Some(outgoing) => Some(&outgoing.transfer),
-                None => self.prefetch.record(id),
+                None => self.prefetch.find_record(id),
             },
         }
     }
 
-    /// Returns the record that a post or void refers to. Like [`PlanningView::record`], but includes transfers that
+    /// Returns the record that a post or void refers to. Like [`PlanningView::find_record`], but includes transfers that
     /// are pending or were pending when the command started, so that storage need not prefetch them.
     pub(crate) fn reserved_record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(open) = self.open_pending(id) {
             return Some(&open.transfer);
         }
-        self.record(id)
+        self.find_record(id)
             .or_else(|| self.book.ended_pendings.get(&id))
             .or_else(|| self.book.pendings.get(id).map(|pending| &pending.transfer))
     }
@@ -243,17 +244,18 @@ impl<'a> PlanningView<'a> {
             return PendingState::Open(pending);
         }
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
-        let resolved =
-            in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id));
+        let resolved = in_chain
+            .or_else(|| self.book.tail.resolution(id))
+            .or_else(|| self.prefetch.resolving_transfer(id));
         PendingState::Resolved(
             resolved.expect("a pending transfer is either open or has a resolution record"),
         )
     }
 
     /// Returns the post, void or expiry that resolved a pending transfer.
-    pub(crate) fn resolution(&self, id: TransferId) -> Option<&'a Transfer> {
+    pub(crate) fn resolving_transfer(&self, id: TransferId) -> Option<&'a Transfer> {
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
-        in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id))
+        in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolving_transfer(id))
     }
 
     pub(crate) fn last_account_timestamp(&self) -> Timestamp {

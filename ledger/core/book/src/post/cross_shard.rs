@@ -25,7 +25,7 @@ impl Book {
             }
         }
         self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
-        self.pendings.open(plan.pending());
+        self.pendings.open(plan.to_pending());
     }
 
     /// Posts the reserved funds of an outgoing payment.
@@ -41,7 +41,7 @@ impl Book {
             if is_customer_initiated { plan.spending } else { SpendingKind::Exempt(Timestamp::ZERO) };
         self.move_planned_funds(&TransferPlan { spending, ..*plan });
         if let Some(paid_at) = self.deposits.details.end_payment_return(id) {
-            self.restore_interest(plan, [self.deposits.of_account(plan.debit), None], paid_at);
+            self.restore_interest(plan, [self.deposits.index_of_account(plan.debit), None], paid_at);
         }
         self.tail.push(&plan.record, [plan.debit, plan.credit]);
         self.close_pending(id);

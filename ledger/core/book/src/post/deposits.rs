@@ -4,9 +4,9 @@
 use crate::account::AccountFlags;
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::book::Book;
-use crate::deposit::register::balance;
+use crate::deposit::register::holder_balance;
 use crate::deposit::{INTEREST_CODE, PENALTY_CODE, TAX_CODE};
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::reversal::returned_payment;
@@ -20,8 +20,8 @@ impl Book {
     /// changes.
     #[cold]
     pub(crate) fn record_closing_balance(&mut self, slot: AccountSlot) {
-        let Some(index) = self.deposits.of_account(slot) else { return };
-        let (balance, today) = (balance(self.accounts.get(slot)), self.loans.today());
+        let Some(index) = self.deposits.index_of_account(slot) else { return };
+        let (balance, today) = (holder_balance(self.accounts.get(slot)), self.loans.today());
         self.deposits.record_closing_balance(index, balance, today);
     }
 
@@ -39,7 +39,7 @@ impl Book {
         }
         let is_deposit = |slot: &AccountSlot| self.accounts.get(*slot).flags.contains(AccountFlags::EARNS);
         let [debited_deposit, credited_deposit] = [plan.debit, plan.credit]
-            .map(|slot| Some(slot).filter(is_deposit).and_then(|slot| self.deposits.of_account(slot)));
+            .map(|slot| Some(slot).filter(is_deposit).and_then(|slot| self.deposits.index_of_account(slot)));
         let tracks_by_day = self.behaviour().tracks_paid_interest_by_day();
         if let Some(index) = debited_deposit.filter(|index| tracks_by_day || self.deposits.is_term(*index)) {
             self.record_withdrawal(index, plan.record.amount);
@@ -61,8 +61,9 @@ impl Book {
             }
         }
         let [payer, payee] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
-        let is_counted =
-            |index: &u32| customer(payer) != customer(payee) && self.deposits.charges_for_payments(*index);
+        let is_counted = |index: &u32| {
+            customer_id_of(payer) != customer_id_of(payee) && self.deposits.charges_for_payments(*index)
+        };
         if let Some(index) = debited_deposit.filter(is_counted) {
             if self.behaviour().counts_free_payments_by_month() {
                 self.deposits.count_payment(index, today);
@@ -99,7 +100,7 @@ impl Book {
     fn uncount_payment(&mut self, plan: &TransferPlan, payer: Option<u32>, paid_at: Timestamp) {
         let [payee_id, payer_id] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         let is_counted = |index: &u32| {
-            customer(payee_id) != customer(payer_id) && self.deposits.charges_for_payments(*index)
+            customer_id_of(payee_id) != customer_id_of(payer_id) && self.deposits.charges_for_payments(*index)
         };
         if let Some(index) = payer.filter(is_counted).filter(|_| !paid_at.is_zero()) {
             let (paid_on, today) = (self.spending_day(paid_at), self.loans.today());

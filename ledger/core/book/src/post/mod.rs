@@ -38,7 +38,7 @@ impl Book {
 
     /// Writes a planned transfer to both accounts, the open pending transfers and the journal.
     #[inline]
-    pub(crate) fn post(&mut self, plan: &TransferPlan) {
+    pub(crate) fn post_transfer(&mut self, plan: &TransferPlan) {
         let record = &plan.record;
         if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             match plan.effect {
@@ -59,7 +59,7 @@ impl Book {
         }
         self.tail.push(record, [plan.debit, plan.credit]);
         if record.flags.contains(TransferFlags::PENDING) {
-            self.pendings.open(plan.pending());
+            self.pendings.open(plan.to_pending());
         }
         if !record.ended_id().is_zero() {
             self.end_pending(record.pending_id);
@@ -69,7 +69,7 @@ impl Book {
     /// Posts a client's transfer, which may also settle the balance with an external party to loans.
     #[inline]
     pub(crate) fn post_for_client(&mut self, plan: &TransferPlan) {
-        self.post(plan);
+        self.post_transfer(plan);
         let Transfer { debit_account_id, credit_account_id, amount, .. } = plan.record;
         for (account, sign) in [(debit_account_id, 1), (credit_account_id, -1)] {
             if counterparty_control(account).is_some() {

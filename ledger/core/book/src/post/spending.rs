@@ -1,7 +1,7 @@
 //! Tracks, at posting time, the spending of accounts with a rule and of customers with limits.
 
 use crate::book::Book;
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::Timestamp;
 use fen_terms::Day;
@@ -41,7 +41,7 @@ impl Book {
             BalanceEffect::Release { reserved, .. } => (0, reserved.get(), true),
         };
         let [payer, payee] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
-        if customer(payer) != customer(payee) {
+        if customer_id_of(payer) != customer_id_of(payee) {
             self.purposes.customers.record_spending(payer, today, (increase, decrease), reserved_on);
         }
         if self.purposes.get(plan.debit).is_none() {
@@ -53,7 +53,7 @@ impl Book {
             }
             restrictions.spent = restrictions.spent.saturating_add(increase).saturating_sub(decrease);
             if increase > 0 {
-                restrictions.spent_today = restrictions.spent_on(today).saturating_add(increase);
+                restrictions.spent_today = restrictions.amount_spent_on(today).saturating_add(increase);
                 (restrictions.day, restrictions.payments) =
                     (Some(today), restrictions.payments.saturating_add(1));
             } else if reserved_on == restrictions.day {

@@ -63,18 +63,18 @@ pub(crate) struct RemainderPayment {
 
 impl AccountRestrictions {
     /// Returns the amount spent on a day.
-    pub(crate) fn spent_on(&self, day: Day) -> u128 {
+    pub(crate) fn amount_spent_on(&self, day: Day) -> u128 {
         if self.day == Some(day) { self.spent_today } else { 0 }
     }
 
     /// Records an amount spent, or returned, under the rule.
-    pub(crate) fn record(&mut self, change: &SpendingChange) {
+    pub(crate) fn record_spending(&mut self, change: &SpendingChange) {
         if self.rule.is_none() {
             return;
         }
         if let Some(amount) = change.paid {
             self.spent = self.spent.saturating_add(amount);
-            self.spent_today = self.spent_on(change.today).saturating_add(amount);
+            self.spent_today = self.amount_spent_on(change.today).saturating_add(amount);
             (self.day, self.payments) = (Some(change.today), self.payments.saturating_add(1));
         }
         if change.counted_at <= self.since {

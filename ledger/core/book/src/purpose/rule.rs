@@ -42,7 +42,7 @@ impl SpendingRule {
     }
 
     /// Returns whether the rule allows paying this account, or an account with this code.
-    pub(crate) fn allows(&self, payee: AccountId, code: Option<Code>) -> bool {
+    pub(crate) fn allows_payee(&self, payee: AccountId, code: Option<Code>) -> bool {
         let allows_any_payee = self.payees.is_empty() && self.payee_codes.is_empty();
         allows_any_payee
             || self.payees.contains(&payee)

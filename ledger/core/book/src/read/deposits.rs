@@ -3,7 +3,7 @@
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::product::{DepositProduct, OverdrawnDays};
-use crate::deposit::register::{Deposits, NO_WAKE_DAY, balance, day};
+use crate::deposit::register::{Deposits, NO_WAKE_DAY, day_from_number, holder_balance};
 use crate::deposit::view::DepositView;
 use crate::quantity::{AccountId, BusinessDate, TransferId};
 use fen_deposits::{Deposit, DepositTerms, PostingKind, RunningDeposit, Term};
@@ -24,21 +24,22 @@ impl Book {
     /// Returns an account's current or most recent deposit.
     pub fn deposit(&self, account_id: AccountId) -> Option<DepositView> {
         let slot = self.accounts.slot_of(account_id)?;
-        let index = self.deposits.of_account(slot)?;
+        let index = self.deposits.index_of_account(slot)?;
         let record = self.deposits.record(index);
         let agreed_product = self.deposits.product_version_at(record.version);
         // Savings follow their product's newest version, so accrued interest is calculated as it will be
         // posted.
         let newest = self
             .deposits
-            .product(agreed_product.id)
+            .current_product_version(agreed_product.id)
             .filter(|_| agreed_product.terms.term.is_none() && record.is_open());
         let (version, product) = newest.unwrap_or((record.version, agreed_product));
-        let (opened_on, from, today) = (day(record.opened_on), day(record.from), self.loans.today());
+        let (opened_on, from, today) =
+            (day_from_number(record.opened_on), day_from_number(record.from), self.loans.today());
         let balances = self.deposit_balances(index);
         let earning = balances.last().map_or(0, |(_, balance)| *balance);
         let is_open = record.is_open();
-        let matures_on = self.deposits.matures_on(index);
+        let matures_on = self.deposits.maturity_date(index);
         let accrued = match matures_on {
             _ if !is_open => 0,
             Some(matures_on) => self.unposted_term_interest(index, matures_on.min(today), today),
@@ -52,7 +53,7 @@ impl Book {
             opened_on,
             matures_on,
             closed_on: (!is_open).then_some(from),
-            renews: record.renews(),
+            renews: record.renews_at_maturity(),
             earning: if is_open { earning } else { 0 },
             interest: record.interest,
             tax: record.tax,
@@ -62,7 +63,7 @@ impl Book {
             terms: product.terms.clone(),
             ledger: product.ledger,
             value_dates: self.deposits.value_dates(index),
-            next_posting_on: wakes_on.and_then(|on| day(on).plus_days(-1)),
+            next_posting_on: wakes_on.and_then(|on| day_from_number(on).plus_days(-1)),
         })
     }
 
@@ -95,7 +96,7 @@ impl Book {
     /// Returns the explicitly set value dates of transfers, for one account or for all.
     pub fn explicit_value_dates(&self, account_id: Option<AccountId>) -> BTreeMap<TransferId, BusinessDate> {
         let slot = account_id.and_then(|account_id| self.accounts.slot_of(account_id));
-        if account_id.is_some() && slot.and_then(|slot| self.deposits.of_account(slot)).is_none() {
+        if account_id.is_some() && slot.and_then(|slot| self.deposits.index_of_account(slot)).is_none() {
             return BTreeMap::new();
         }
         let is_selected = |index: u32| slot.is_none_or(|slot| self.deposits.record(index).account == slot);
@@ -111,7 +112,7 @@ impl Book {
     /// Returns a deposit's interest-earning balance before its last change, and now.
     pub(crate) fn previous_and_current_balance(&self, index: u32) -> (i128, i128) {
         let record = self.deposits.record(index);
-        let current = balance(self.accounts.get(record.account))
+        let current = holder_balance(self.accounts.get(record.account))
             .saturating_sub(self.deposits.non_earning_balance(index));
         (self.deposits.last_closing_balance(index), current)
     }
@@ -123,7 +124,7 @@ impl Book {
 
     /// Returns the interest-earning balance from each day on.
     pub(crate) fn deposit_balances(&self, index: u32) -> Vec<(Day, i128)> {
-        let current = balance(self.accounts.get(self.deposits.record(index).account));
+        let current = holder_balance(self.accounts.get(self.deposits.record(index).account));
         self.deposits.earning_balances_by_day(index, current)
     }
 

@@ -130,12 +130,12 @@ pub struct Position {
 impl Book {
     /// Returns the current loan portfolio. Reads every loan's record and folds those without a compact state.
     pub fn portfolio(&self) -> Portfolio {
-        self.with_microfinance(self.loans.portfolio(&self.accounts))
+        self.add_microfinance_totals(self.loans.compute_portfolio(&self.accounts))
     }
 
     /// Returns every model with its decisions and loans, in order of first use.
     pub fn model_performance(&self) -> Vec<ModelPerformance> {
-        self.decisions.performance(&self.loans, &self.accounts)
+        self.decisions.performance_by_model(&self.loans, &self.accounts)
     }
 
     /// Returns an account's spending rule and holds, and its customer's record.
@@ -326,7 +326,7 @@ impl Book {
                 let released = part.map_or(record.amount, |part| part.pending_amount);
                 for (index, slot) in slots.iter().enumerate() {
                     if let Some(balances) = balances_by_slot.get_mut(slot) {
-                        apply_record_to_balances(balances, side(index), record, released);
+                        apply_record_to_balances(balances, account_side_at(index), record, released);
                     }
                 }
             }
@@ -373,7 +373,7 @@ impl Book {
 const REPLAY_INVARIANT: &str = "replaying a record changes balances as posting it did";
 
 /// Returns the side of the account at this index among a record's two accounts.
-fn side(index: usize) -> AccountSide {
+fn account_side_at(index: usize) -> AccountSide {
     if index == 0 { AccountSide::Debit } else { AccountSide::Credit }
 }
 
@@ -417,9 +417,9 @@ impl AccountWalk<'_> {
                 continue;
             }
             let released = part.map_or(record.amount, |part| part.pending_amount);
-            let side = side(usize::from(slots[0] != self.slot));
+            let side = account_side_at(usize::from(slots[0] != self.slot));
             apply_record_to_balances(&mut balances, side, record, released);
-            visit(self.number(position), record, balances)?;
+            visit(self.record_number_at(position), record, balances)?;
         }
         ControlFlow::Continue(())
     }
@@ -439,15 +439,15 @@ impl AccountWalk<'_> {
             if !slots.contains(&self.slot) {
                 continue;
             }
-            visit(self.number(position), record, balances)?;
+            visit(self.record_number_at(position), record, balances)?;
             let released = part.map_or(record.amount, |part| part.pending_amount);
-            let side = side(usize::from(slots[0] != self.slot));
+            let side = account_side_at(usize::from(slots[0] != self.slot));
             revert_record_from_balances(&mut balances, side, record, released);
         }
         ControlFlow::Continue(balances)
     }
 
-    fn number(&self, position: usize) -> RecordNumber {
+    fn record_number_at(&self, position: usize) -> RecordNumber {
         let position = u64::try_from(position).unwrap_or(u64::MAX);
         RecordNumber::new(self.chunk.first().get().saturating_add(position))
     }

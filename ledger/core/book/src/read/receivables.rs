@@ -6,7 +6,7 @@ use crate::loan::classes::Classes;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::RemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
-use crate::receivables::register::{Receivables, day};
+use crate::receivables::register::{Receivables, day_from_number};
 use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
@@ -20,7 +20,7 @@ impl Book {
 
     /// Returns a claim that this book serves.
     pub fn receivable(&self, id: u128) -> Option<ReceivableView> {
-        self.receivable_at(self.receivables.find(id)?)
+        self.receivable_at(self.receivables.find_claim_index(id)?)
     }
 
     fn receivable_at(&self, index: u32) -> Option<ReceivableView> {
@@ -39,8 +39,8 @@ impl Book {
             ledger: claim.ledger,
             amount: Amount::new(claim.amount),
             outstanding: Amount::new(claim.outstanding),
-            confirmed_on: day(claim.confirmed_on),
-            due_on: day(claim.due_on),
+            confirmed_on: day_from_number(claim.confirmed_on),
+            due_on: day_from_number(claim.due_on),
             late: claim.late_terms(),
             days_past_due,
             class: Classes::default().class(days_past_due),
@@ -88,7 +88,7 @@ impl Book {
                 Some(Hand::Returned) => RECOURSE_CODE,
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };
-            let (user_data_64, user_data_32) = if assignment.has(FLAG_VALUE_DATED) {
+            let (user_data_64, user_data_32) = if assignment.has_state_flag(FLAG_VALUE_DATED) {
                 (VALUE_DATE_MARK, assignment.on.cast_unsigned())
             } else {
                 (0, 0)
@@ -106,6 +106,6 @@ impl Book {
 
     /// Returns the days past due of a claim on the current business date.
     fn days_past_due(&self, due_on: i32) -> u32 {
-        u32::try_from(day(due_on).days_until(self.loans.today())).unwrap_or(0)
+        u32::try_from(day_from_number(due_on).days_until(self.loans.today())).unwrap_or(0)
     }
 }

@@ -14,11 +14,11 @@ pub(super) struct BackLinks {
     last: BTreeMap<u32, u32>,
 }
 
-fn get(links: &[u32], index: u32) -> u32 {
+fn link_at(links: &[u32], index: u32) -> u32 {
     usize::try_from(index).ok().and_then(|index| links.get(index)).copied().unwrap_or(0)
 }
 
-fn set(links: &mut Vec<u32>, index: u32, link: u32) {
+fn set_link(links: &mut Vec<u32>, index: u32, link: u32) {
     let index = usize::try_from(index).unwrap_or(usize::MAX);
     if index >= links.len() {
         links.resize(index.saturating_add(1), 0);
@@ -28,21 +28,21 @@ fn set(links: &mut Vec<u32>, index: u32, link: u32) {
 
 impl BackLinks {
     /// Returns the link to a claim's last part.
-    pub(super) fn last(&self, claim: u32) -> u32 {
+    pub(super) fn last_part_link(&self, claim: u32) -> u32 {
         self.last.get(&claim).copied().unwrap_or(0)
     }
 
     /// Appends a part to a claim's list.
     pub(super) fn push(&mut self, claim: u32, part_index: u32) {
         let previous = self.last.insert(claim, part_index.saturating_add(1));
-        set(&mut self.previous, part_index, previous.unwrap_or(0));
+        set_link(&mut self.previous, part_index, previous.unwrap_or(0));
     }
 
     /// Removes a part, whose successor is `next`, from its claim's list. Returns the link to its predecessor.
     pub(super) fn remove(&mut self, claim: u32, part_index: u32, next: u32) -> u32 {
-        let previous = get(&self.previous, part_index);
+        let previous = link_at(&self.previous, part_index);
         if let Some(next) = next.checked_sub(1) {
-            set(&mut self.previous, next, previous);
+            set_link(&mut self.previous, next, previous);
         } else if previous == 0 {
             self.last.remove(&claim);
         } else {

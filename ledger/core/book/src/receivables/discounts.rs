@@ -11,7 +11,7 @@
 //! or a loss if it was sold for less.
 //!
 //! **Invariant.** A holder's lines are those of the parts that it bought and still holds, according to the
-//! claims' assignments ([`Receivables::bought_by`]). **Limit.** A part bought by an account on a different
+//! claims' assignments ([`Receivables::discounts_on_held_parts`]). **Limit.** A part bought by an account on a different
 //! shard from the debtor's earns nothing here, unless a split separated the two.
 
 mod register;
@@ -41,13 +41,13 @@ pub(crate) struct EarnedDiscounts {
 
 impl EarnedDiscounts {
     /// Returns the discount earned by the start of a day, rounded half to even to the minor unit.
-    pub(crate) fn earned_by(&self, day: i32) -> i128 {
+    pub(crate) fn discount_earned_by(&self, day: i32) -> i128 {
         earned_by(&self.lines, day)
     }
 
     /// Returns the amount to post at the start of a day.
-    pub(crate) fn to_post(&self, day: i32) -> i128 {
-        self.earned_by(day).saturating_sub(self.posted).saturating_add(self.due)
+    pub(crate) fn amount_to_post(&self, day: i32) -> i128 {
+        self.discount_earned_by(day).saturating_sub(self.posted).saturating_add(self.due)
     }
 
     /// Replaces the lines `before` with the lines `after`.

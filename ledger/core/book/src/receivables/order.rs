@@ -65,12 +65,12 @@ impl LateTerms {
 
     /// Returns the penalty interest on an amount paid `days` days late, rounded half up to the minor unit.
     pub fn penalty(self, amount: u128, days: u32) -> u128 {
-        let numerator = amount.saturating_mul(self.rate_for(days));
+        let numerator = amount.saturating_mul(self.penalty_rate_numerator(days));
         numerator.saturating_add(Self::RATE_DENOMINATOR / 2) / Self::RATE_DENOMINATOR
     }
 
     /// Returns the penalty rate for `days` days, as a numerator over [`Self::RATE_DENOMINATOR`].
-    pub(crate) fn rate_for(self, days: u32) -> u128 {
+    pub(crate) fn penalty_rate_numerator(self, days: u32) -> u128 {
         u128::from(self.penalty_rate).saturating_mul(u128::from(days))
     }
 }
@@ -159,7 +159,7 @@ impl FieldWriter {
         self.flag(assignment.is_elsewhere);
     }
 
-    pub(crate) fn receivable(&mut self, operation: &ReceivableOrder) {
+    pub(crate) fn receivable_order(&mut self, operation: &ReceivableOrder) {
         self.u128(operation.receivable_id);
         match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {

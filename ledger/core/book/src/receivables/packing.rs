@@ -4,14 +4,15 @@ use super::register::Receivables;
 use crate::quantity::AccountId;
 
 impl Receivables {
-    pub(crate) fn pack(&mut self, has_moved: &dyn Fn(AccountId) -> bool) {
+    pub(crate) fn pack_moved_claims(&mut self, has_moved: &dyn Fn(AccountId) -> bool) {
         let mut is_cold = vec![false; self.claims.len()];
-        for (index, claim) in self.claims.resident() {
+        for (index, claim) in self.claims.resident_records() {
             is_cold[index] = has_moved(claim.debtor);
         }
-        self.claims.pack(&|index, _| is_cold[index]);
-        self.assignments
-            .pack(&|_, assignment| usize::try_from(assignment.claim).is_ok_and(|claim| is_cold[claim]));
+        self.claims.pack_cold_records(&|index, _| is_cold[index]);
+        self.assignments.pack_cold_records(&|_, assignment| {
+            usize::try_from(assignment.claim).is_ok_and(|claim| is_cold[claim])
+        });
     }
 
     pub(crate) fn release_unpacked(&mut self) {

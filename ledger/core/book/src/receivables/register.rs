@@ -7,9 +7,9 @@
 use super::back_links::BackLinks;
 use super::discounts::EarnedDiscounts;
 use super::tables::{
-    Assignment, Assignments, BOUGHT_BY_BANK, Claim, ClaimPart, ClaimPartTable, Claims, FLAG_CANCELS_DISCOUNT,
-    FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, INDEX_BY_ACCOUNT, INDEX_BY_ID, LiableAssignor,
-    LiableAssignorTable, NO_WAKE_DAY,
+    Assignment, AssignmentTable, BOUGHT_BY_BANK, Claim, ClaimPart, ClaimPartTable, ClaimTable,
+    FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, INDEX_BY_ACCOUNT, INDEX_BY_ID,
+    LiableAssignor, LiableAssignorTable, NO_WAKE_DAY,
 };
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
@@ -25,9 +25,9 @@ use zerocopy::IntoBytes;
 /// The register of receivables. See the module documentation.
 #[derive(Default)]
 pub struct Receivables {
-    pub(super) claims: Claims,
+    pub(super) claims: ClaimTable,
     parts: ClaimPartTable,
-    pub(super) assignments: Assignments,
+    pub(super) assignments: AssignmentTable,
     guarantors: LiableAssignorTable,
     /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
     free: u32,
@@ -49,9 +49,9 @@ pub struct Receivables {
 #[derive(Default)]
 pub(crate) struct ReceivableTables {
     pub(crate) bytes: Vec<u8>,
-    pub(crate) claims: Claims,
+    pub(crate) claims: ClaimTable,
     pub(crate) parts: ClaimPartTable,
-    pub(crate) assignments: Assignments,
+    pub(crate) assignments: AssignmentTable,
     pub(crate) guarantors: LiableAssignorTable,
 }
 
@@ -88,13 +88,16 @@ impl Receivables {
         !self.claims.is_empty()
     }
 
-    pub(crate) fn find(&self, id: u128) -> Option<u32> {
-        self.by_id.get(&id).copied().or_else(|| stored_slots(self.claims.ids[INDEX_BY_ID].find(id)).max())
+    pub(crate) fn find_claim_index(&self, id: u128) -> Option<u32> {
+        self.by_id
+            .get(&id)
+            .copied()
+            .or_else(|| stored_slots(self.claims.ids[INDEX_BY_ID].find_slots(id)).max())
     }
 
     /// Returns the debtor of a claim, even if another shard serves the debtor's account.
     pub fn debtor_of(&self, id: u128) -> Option<AccountId> {
-        self.find(id).map(|index| self.claim(index).debtor)
+        self.find_claim_index(id).map(|index| self.claim(index).debtor)
     }
 
     /// Returns the id of the claim at a position in order of confirmation, even if another shard serves it.
@@ -108,7 +111,8 @@ impl Receivables {
 
     pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, Assignment)> {
         let recent = self.assignments_by_id.get(&id).copied();
-        let index = recent.or_else(|| stored_slots(self.assignments.ids[INDEX_BY_ID].find(id)).max())?;
+        let index =
+            recent.or_else(|| stored_slots(self.assignments.ids[INDEX_BY_ID].find_slots(id)).max())?;
         Some((index, *self.assignment(index)))
     }
 
@@ -165,7 +169,7 @@ impl Receivables {
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + use<> {
         let recent = self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index);
         let all: BTreeSet<u32> =
-            stored_slots(self.claims.ids[INDEX_BY_ACCOUNT].find(account.get())).chain(recent).collect();
+            stored_slots(self.claims.ids[INDEX_BY_ACCOUNT].find_slots(account.get())).chain(recent).collect();
         all.into_iter()
     }
 
@@ -202,7 +206,7 @@ impl Receivables {
 
     fn index_assignment(&mut self, index: u32) {
         let assignment = *self.assignment(index);
-        if assignment.has(FLAG_PAYMENT_IN_FLIGHT) {
+        if assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT) {
             self.in_flight.insert(index);
         }
         if to_usize(index) < self.assignments.indexed {
@@ -258,7 +262,7 @@ impl Receivables {
     }
 
     /// Returns the amount of a claim that an account holds, excluding reserved parts.
-    pub(crate) fn held_by(&self, index: u32, holder: AccountId) -> u128 {
+    pub(crate) fn amount_held_by(&self, index: u32, holder: AccountId) -> u128 {
         let holder_parts =
             self.part_indices(index, holder).iter().map(|position| self.parts.get(to_usize(*position)));
         holder_parts
@@ -290,7 +294,7 @@ impl Receivables {
             remaining = remaining.saturating_sub(portion);
             taken.push((part.guarantor, portion));
             if portion == part.amount {
-                self.unlink(index, position);
+                self.unlink_part(index, position);
             } else {
                 self.parts.get_mut(to_usize(position)).amount = part.amount.saturating_sub(portion);
             }
@@ -300,7 +304,7 @@ impl Receivables {
     }
 
     /// Removes a part from its claim's list.
-    fn unlink(&mut self, index: u32, position: u32) {
+    fn unlink_part(&mut self, index: u32, position: u32) {
         let ClaimPart { next, holder, .. } = *self.parts.get(to_usize(position));
         let before = self.back_links.remove(index, position, next);
         match before.checked_sub(1) {
@@ -345,7 +349,7 @@ impl Receivables {
         } else {
             to_u32(self.parts.push(part))
         };
-        match self.back_links.last(index).checked_sub(1) {
+        match self.back_links.last_part_link(index).checked_sub(1) {
             Some(last) => self.parts.get_mut(to_usize(last)).next = position.saturating_add(1),
             None => self.claims.get_mut(to_usize(index)).first_part = position.saturating_add(1),
         }
@@ -369,7 +373,7 @@ impl Receivables {
 
     /// Returns the first day at the start of which a claim is due for payment.
     pub(crate) fn first_wake(&self) -> Option<Day> {
-        self.wakes.first().map(|(on, _)| day(*on))
+        self.wakes.first().map(|(on, _)| day_from_number(*on))
     }
 
     /// Returns the first claim that is due for payment by the given day.
@@ -377,7 +381,7 @@ impl Receivables {
         self.wakes.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
-    pub(crate) fn wake_on(&mut self, index: u32, on: Option<Day>) {
+    pub(crate) fn set_wake_day(&mut self, index: u32, on: Option<Day>) {
         let before = self.claim(index).wakes_on;
         self.wakes.remove(&(before, index));
         let on = on.map_or(NO_WAKE_DAY, Day::number);
@@ -474,9 +478,10 @@ impl Receivables {
         if !is_valid || !reader.has_only_zeros() || !receivables.has_valid_links(lengths) {
             return None;
         }
-        let claims: Vec<u32> = receivables.claims.resident().map(|(index, _)| to_u32(index)).collect();
+        let claims: Vec<u32> =
+            receivables.claims.resident_records().map(|(index, _)| to_u32(index)).collect();
         let assignments: Vec<u32> =
-            receivables.assignments.resident().map(|(index, _)| to_u32(index)).collect();
+            receivables.assignments.resident_records().map(|(index, _)| to_u32(index)).collect();
         for index in &claims {
             receivables.index_claim(*index);
         }
@@ -501,12 +506,12 @@ impl Receivables {
 
     /// Returns whether every link points to an existing record and no list has a cycle.
     fn has_valid_links(&self, [claims, parts, assignments, guarantors, free]: [u32; 5]) -> bool {
-        let claims_valid = self.claims.resident().all(|(_, claim)| {
+        let claims_valid = self.claims.resident_records().all(|(_, claim)| {
             claim.first_part <= parts
                 && claim.first_assignment <= assignments
                 && claim.last_assignment <= assignments
         });
-        let assignments_valid = self.assignments.resident().all(|(index, assignment)| {
+        let assignments_valid = self.assignments.resident_records().all(|(index, assignment)| {
             let index = to_u32(index);
             assignment.claim < claims
                 && assignment.next <= assignments
@@ -528,7 +533,7 @@ impl Receivables {
     /// Returns whether the claims' lists together contain no more parts than exist.
     fn lists_terminate(&self, parts: u32) -> bool {
         let mut remaining = to_usize(parts);
-        self.claims.resident().map(|(index, _)| to_u32(index)).all(|index| {
+        self.claims.resident_records().map(|(index, _)| to_u32(index)).all(|index| {
             let count = self.parts_of(index).take(remaining.saturating_add(1)).count();
             let is_valid = count <= remaining && count == to_usize(self.claim(index).parts);
             remaining = remaining.saturating_sub(count);
@@ -555,7 +560,7 @@ impl Receivables {
 }
 
 /// Converts a day number stored in a record to a day.
-pub(crate) fn day(number: i32) -> Day {
+pub(crate) fn day_from_number(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MAX)
 }
 
@@ -585,7 +590,7 @@ mod tests {
         };
         for _ in 0..20_000 {
             let (index, from, to) = (random(3), holders[to_usize(random(5))], holders[to_usize(random(5))]);
-            let held = receivables.held_by(index, from);
+            let held = receivables.amount_held_by(index, from);
             let amount = u128::from(random(400)).min(held);
             let guarantor = if random(2) == 0 { receivables.intern_guarantor(from, 0) } else { 0 };
             for (_, portion) in receivables.remove_from_oldest_parts(
@@ -598,7 +603,7 @@ mod tests {
             for holder in holders {
                 let holder_parts = receivables.parts_of(index).filter(|part| part.holder == holder);
                 assert_eq!(
-                    receivables.held_by(index, holder),
+                    receivables.amount_held_by(index, holder),
                     holder_parts.map(|part| part.amount).sum::<u128>()
                 );
             }

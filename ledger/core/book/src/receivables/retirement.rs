@@ -71,7 +71,8 @@ impl Receivables {
     pub(crate) fn retire_assignments(&mut self, from: usize) -> Option<usize> {
         let page = self.assignments.next_resident_page(from, self.assignments.indexed)?;
         let can_retire = |_: usize, assignment: &Assignment| {
-            !assignment.has(FLAG_PAYMENT_IN_FLIGHT) && !self.claims.is_resident(to_usize(assignment.claim))
+            !assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT)
+                && !self.claims.is_resident(to_usize(assignment.claim))
         };
         let slots = self.assignments.select_cold_slots(page, &can_retire);
         self.assignments.evict(&slots);

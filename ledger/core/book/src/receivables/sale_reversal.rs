@@ -12,7 +12,8 @@ impl Receivables {
     /// attempts that were rejected.
     pub(crate) fn reversed_sale(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
         let is_opposite = |sale: &Assignment| {
-            let is_done = !sale.has(FLAG_PAYMENT_REJECTED) && !sale.has(FLAG_PAYMENT_IN_FLIGHT);
+            let is_done =
+                !sale.has_state_flag(FLAG_PAYMENT_REJECTED) && !sale.has_state_flag(FLAG_PAYMENT_IN_FLIGHT);
             let is_same = (sale.amount, sale.price) == (reversal.amount, reversal.price);
             sale.kind() == Some(Hand::Sold)
                 && is_done

@@ -74,12 +74,12 @@ pub(crate) struct Claim {
 
 impl Claim {
     /// Returns the amount of the debtor's funds on hold at confirmation.
-    pub(crate) fn held(&self) -> u64 {
+    pub(crate) fn amount_on_hold(&self) -> u64 {
         u64::from(self.held[1]) << 32 | u64::from(self.held[0])
     }
 
     /// Returns the claim with the given amount on hold.
-    pub(crate) fn with_held(self, held: u128) -> Self {
+    pub(crate) fn with_amount_on_hold(self, held: u128) -> Self {
         let held = u64::try_from(held).unwrap_or(u64::MAX);
         let half = |half: u64| u32::try_from(half & u64::from(u32::MAX)).unwrap_or(u32::MAX);
         Self { held: [half(held), half(held >> 32)], ..self }
@@ -125,7 +125,7 @@ pub(crate) struct Assignment {
 }
 
 impl Assignment {
-    pub(crate) fn has(&self, state: u16) -> bool {
+    pub(crate) fn has_state_flag(&self, state: u16) -> bool {
         self.state & state != 0
     }
 
@@ -145,10 +145,10 @@ pub(crate) struct LiableAssignor {
 }
 
 /// Claims in order of confirmation.
-pub(crate) type Claims = TieredTable<Claim, { per_page::<Claim>() }>;
+pub(crate) type ClaimTable = TieredTable<Claim, { per_page::<Claim>() }>;
 /// Parts, including free slots.
 pub(crate) type ClaimPartTable = PagedTable<ClaimPart, { per_page::<ClaimPart>() }>;
 /// Assignments in chronological order.
-pub(crate) type Assignments = TieredTable<Assignment, { per_page::<Assignment>() }>;
+pub(crate) type AssignmentTable = TieredTable<Assignment, { per_page::<Assignment>() }>;
 /// Guarantors.
 pub(crate) type LiableAssignorTable = PagedTable<LiableAssignor, { per_page::<LiableAssignor>() }>;

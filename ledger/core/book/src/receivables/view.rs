@@ -1,7 +1,7 @@
 //! The view of a receivable that queries return.
 
 use super::order::LateTerms;
-use super::register::day;
+use super::register::day_from_number;
 use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand};
 use crate::loan::classes::Class;
 use crate::quantity::{AccountId, Amount, LedgerCode};
@@ -84,10 +84,10 @@ pub(crate) fn to_view(assignment: &Assignment) -> AssignmentView {
         to: assignment.to,
         amount: Amount::new(assignment.amount),
         price: Amount::new(assignment.price),
-        on: day(assignment.on),
-        with_recourse: assignment.has(FLAG_WITH_RECOURSE),
-        is_under_way: assignment.has(FLAG_PAYMENT_IN_FLIGHT),
-        has_failed: assignment.has(FLAG_PAYMENT_REJECTED),
+        on: day_from_number(assignment.on),
+        with_recourse: assignment.has_state_flag(FLAG_WITH_RECOURSE),
+        is_under_way: assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT),
+        has_failed: assignment.has_state_flag(FLAG_PAYMENT_REJECTED),
     }
 }
 

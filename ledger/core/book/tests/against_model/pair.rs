@@ -126,7 +126,8 @@ impl BookAndModel {
         for (id, model_result) in ids.iter().zip(self.model.lookup_accounts(ids)) {
             assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
             let book_result = self.book.position(*id).map(|position| (position.limit, position.pendings));
-            let model_result = model_result.map(|_| (self.model.limit_of(*id), self.model.pendings_of(*id)));
+            let model_result =
+                model_result.map(|_| (self.model.account_limit(*id), self.model.account_open_pendings(*id)));
             assert_eq!(
                 book_result, model_result,
                 "book (left) and model differ in the reservations of account {id}"

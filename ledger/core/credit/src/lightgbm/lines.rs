@@ -50,7 +50,7 @@ impl<'t> NumberedLines<'t> {
     }
 
     /// Reads `name=value` fields up to an empty line or the next tree.
-    pub(super) fn fields(&mut self) -> NamedFields<'t> {
+    pub(super) fn read_fields(&mut self) -> NamedFields<'t> {
         let first = self.number;
         let mut fields = HashMap::new();
         while let Some(line) =
@@ -78,7 +78,7 @@ impl<'t> NamedFields<'t> {
     /// Returns a required field.
     pub(super) fn required(&self, name: &str) -> Result<NumberedLine<'t>, FileError> {
         self.get(name).ok_or_else(|| {
-            FileError::at(
+            FileError::at_line(
                 self.first,
                 name,
                 "is missing; the file is truncated or is not a model saved by LightGBM",
@@ -87,13 +87,13 @@ impl<'t> NamedFields<'t> {
     }
 
     /// Parses a required integer field.
-    pub(super) fn integer(&self, name: &str) -> Result<usize, FileError> {
+    pub(super) fn parse_integer(&self, name: &str) -> Result<usize, FileError> {
         let line = self.required(name)?;
         line.text.parse().map_err(|_| invalid_number(line, name, line.text))
     }
 
     /// Parses a list of `count` numbers with `read`. A different length indicates truncation.
-    pub(super) fn list<T>(
+    pub(super) fn parse_list<T>(
         &self,
         name: &str,
         count: usize,
@@ -109,14 +109,14 @@ impl<'t> NamedFields<'t> {
         if items.len() != count {
             let message =
                 format!("has {} values, not {count}; the file is truncated or modified", items.len());
-            return Err(FileError::at(line.number, name, message));
+            return Err(FileError::at_line(line.number, name, message));
         }
         Ok(items)
     }
 }
 
 fn invalid_number(line: NumberedLine, name: &str, text: &str) -> FileError {
-    FileError::at(
+    FileError::at_line(
         line.number,
         name,
         format!("'{}' is not a valid number for this field", super::excerpt(text)),

@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each test file uses only some of the helpers")]
 
-use fen_credit::{FeatureInput, FeatureReader, Model, Schema, Scorer, Scratch};
+use fen_credit::{FeatureInput, FeatureReader, FeatureSchema, Model, Scorer, ScorerScratch};
 use std::path::PathBuf;
 
 /// The features of the models that have named categories.
@@ -29,9 +29,9 @@ pub(crate) fn cells(line: &str) -> Vec<String> {
 
 /// Returns each row's actual score and the expected score from its last column.
 pub(crate) fn score_rows(model: &Model, table: &str) -> Vec<(f64, f64)> {
-    let schema = Schema::of([model.features()]).unwrap();
+    let schema = FeatureSchema::merge_features([model.features()]).unwrap();
     let scorer = Scorer::new(model.clone(), &schema).unwrap();
-    let (mut reader, mut scratch) = (FeatureReader::new(&schema), Scratch::default());
+    let (mut reader, mut scratch) = (FeatureReader::new(&schema), ScorerScratch::default());
     let mut lines = table.lines();
     let names = cells(lines.next().unwrap());
     let row = |line: &str| {
@@ -42,7 +42,7 @@ pub(crate) fn score_rows(model: &Model, table: &str) -> Vec<(f64, f64)> {
                 "True" | "False" => FeatureInput::Boolean(cell == "True"),
                 text => FeatureInput::Text(text),
             };
-            reader.put(name, input);
+            reader.add_feature(name, input);
         }
         let features = reader.finish().unwrap_or_else(|errors| panic!("{line}: {}", errors[0]));
         let score = scorer.score(&features, &mut scratch);

@@ -3,7 +3,7 @@
 //!
 //! **Invariant.** The rows equal those of [`Plain::rows`], which runs this walk to its end.
 
-use super::{AccrualUnit, DAYS_OF_YEARS, OPERAND_MAX, Plain, row_of};
+use super::{AccrualUnit, DAYS_OF_YEARS, OPERAND_MAX, Plain, build_instalment};
 use crate::day::{Day, DueDays, PeriodUnit};
 use crate::instalment::Instalment;
 use crate::money::Money;
@@ -34,7 +34,7 @@ impl Plain {
             return None;
         }
         let regular = match self.amortisation {
-            Amortisation::EqualInstalment => self.level(principal, disbursed_on)?,
+            Amortisation::EqualInstalment => self.level_instalment(principal, disbursed_on)?,
             Amortisation::EqualPrincipal => {
                 self.rounding.mode.divide(principal.get(), u128::from(self.periods), self.rounding.to)?
             }
@@ -85,10 +85,10 @@ impl Walk<'_> {
         }
         self.rows_returned = self.rows_returned.checked_add(1)?;
         if plain.amortisation == Amortisation::Bullet {
-            return plain.bullet(self.owed, self.disbursed_on);
+            return plain.bullet_instalment(self.owed, self.disbursed_on);
         }
         let due = self.due_days.next()?;
-        let interest = plain.interest(self.owed, plain.period_factor(self.from, due)?)?;
+        let interest = plain.period_interest(self.owed, plain.period_factor(self.from, due)?)?;
         let principal_part = if self.rows_returned == plain.periods {
             self.owed
         } else if plain.amortisation == Amortisation::EqualInstalment {
@@ -98,8 +98,13 @@ impl Walk<'_> {
             self.regular.min(self.owed)
         };
         self.owed = self.owed.checked_sub(principal_part)?;
-        let row =
-            row_of(u32::from(self.rows_returned), (self.from, due), principal_part, interest, self.owed)?;
+        let row = build_instalment(
+            u32::from(self.rows_returned),
+            (self.from, due),
+            principal_part,
+            interest,
+            self.owed,
+        )?;
         self.from = due;
         Some(row)
     }

@@ -79,7 +79,7 @@ impl HyperTransport {
         Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
     }
 
-    async fn exchange(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn send_request(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let response = self.0.request(request).await.map_err(|error| {
             http_error(
                 if error.is_connect() { HttpErrorKind::Connect } else { HttpErrorKind::Request },
@@ -103,7 +103,7 @@ fn http_error(kind: HttpErrorKind, mut error: &(dyn Error + 'static)) -> HttpErr
 #[async_trait]
 impl HttpService for HyperTransport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let response = tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(request)).await;
+        let response = tokio::time::timeout(REQUEST_TIMEOUT, self.send_request(request)).await;
         response.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?
     }
 }

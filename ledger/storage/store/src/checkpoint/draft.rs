@@ -3,21 +3,21 @@
 //! A full disk is recoverable: the draft stays intact, and the failed call can be retried once there is disk
 //! space. A caller that tracks dirty pages therefore never has to supply a page to a draft twice.
 
-use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, name_of, number_of};
+use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, manifest_file_name, parse_generation_number};
 use super::{
     CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_NAME, PageId, PageLocation, PageStore,
     SLOT_BYTES,
 };
 use crate::background::WRITE_CHUNK_BYTES;
-use crate::disk::Blocks;
+use crate::disk::BlockAlignedBuffer;
 use std::sync::Arc;
 
 /// The number of slots by which the file grows at a time (4 MiB).
 const GROWTH_SLOTS: u64 = 1024;
 
-/// A checkpoint that is being written alongside the current one. If it is dropped before [`Draft::finish`]
+/// A checkpoint that is being written alongside the current one. If it is dropped before [`CheckpointDraft::finish`]
 /// succeeds, it has no effect.
-pub struct Draft<'s> {
+pub struct CheckpointDraft<'s> {
     store: &'s mut PageStore,
     manifest: Manifest,
     used: Vec<bool>,
@@ -25,7 +25,7 @@ pub struct Draft<'s> {
     lowest: usize,
     /// The capacity of the file in slots.
     slots: u64,
-    run: Run,
+    run: PageWriteBuffer,
     /// The buffer for compressing pages. Empty if pages are written uncompressed.
     compressed: Vec<u8>,
     written: u64,
@@ -33,17 +33,22 @@ pub struct Draft<'s> {
 }
 
 /// Contiguous pages that are written together.
-struct Run {
-    blocks: Blocks,
+struct PageWriteBuffer {
+    blocks: BlockAlignedBuffer,
     first: u32,
     slots: usize,
 }
 
-impl<'s> Draft<'s> {
+impl<'s> CheckpointDraft<'s> {
     pub(super) fn begin(store: &'s mut PageStore) -> Result<Self, CheckpointError> {
-        let size = store.current.file().size().map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
+        let size = store
+            .current
+            .pages_file()
+            .size()
+            .map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
         let (used, manifest) = (store.slots_in_use(), store.current.manifest().clone());
-        let run = Run { blocks: Blocks::zeroed(WRITE_CHUNK_BYTES), first: 0, slots: 0 };
+        let run =
+            PageWriteBuffer { blocks: BlockAlignedBuffer::zeroed(WRITE_CHUNK_BYTES), first: 0, slots: 0 };
         Ok(Self {
             store,
             manifest,
@@ -67,14 +72,14 @@ impl<'s> Draft<'s> {
     ///
     /// # Panics
     /// Panics if `page` is not [`PAGE_BYTES`] bytes long or the draft is finished.
-    pub fn put(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
+    pub fn put_page(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page must be {PAGE_BYTES} bytes");
         assert!(!self.finished, "cannot add a page to a finished draft");
-        let mut location = self.pack(page);
-        location.slot = self.allocate_slots(location.slots())?;
+        let mut location = self.compress_and_hash(page);
+        location.slot = self.allocate_slots(location.slot_count())?;
         let is_contiguous = to_usize(self.run.first) + self.run.slots == to_usize(location.slot);
         let start = self.run.slots * SLOT_BYTES;
-        let fits = start + location.slots() * SLOT_BYTES <= WRITE_CHUNK_BYTES;
+        let fits = start + location.slot_count() * SLOT_BYTES <= WRITE_CHUNK_BYTES;
         if !is_contiguous || !fits {
             if let Err(error) = self.write_run() {
                 self.release_slots(&location);
@@ -82,7 +87,11 @@ impl<'s> Draft<'s> {
             }
             self.run.first = location.slot;
         }
-        self.run.add(if location.bytes == PAGE_BYTES { page } else { &self.compressed[..location.bytes] });
+        self.run.append_page(if location.bytes == PAGE_BYTES {
+            page
+        } else {
+            &self.compressed[..location.bytes]
+        });
         self.written += 1;
         self.manifest.pages.insert(id, location);
         Ok(())
@@ -93,7 +102,7 @@ impl<'s> Draft<'s> {
     }
 
     /// Compresses a page if that saves a slot, and returns its stored size, checksum and hash.
-    fn pack(&mut self, page: &[u8]) -> PageLocation {
+    fn compress_and_hash(&mut self, page: &[u8]) -> PageLocation {
         // Compression fails if the buffer is empty, so the page is stored uncompressed.
         let compressed = lz4_flex::block::compress_into(page, &mut self.compressed).unwrap_or(PAGE_BYTES);
         let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
@@ -117,7 +126,7 @@ impl<'s> Draft<'s> {
     /// and the slots of the one before it are freed.
     ///
     /// # Errors
-    /// Returns the same errors as [`Self::put`], or [`CheckpointError::TooLarge`] if the header exceeds the
+    /// Returns the same errors as [`Self::put_page`], or [`CheckpointError::TooLarge`] if the header exceeds the
     /// limit.
     ///
     /// # Panics
@@ -128,13 +137,13 @@ impl<'s> Draft<'s> {
         }
         assert!(!self.finished, "a draft can be finished only once");
         self.write_run()?;
-        let pages = Arc::clone(self.store.current.file());
+        let pages = Arc::clone(self.store.current.pages_file());
         let number = self.store.last_number + 1;
         self.manifest.generation = number;
         header.clone_into(&mut self.manifest.header);
 
         let store = &mut *self.store;
-        let synced = pages.sync().map_err(CheckpointError::uncertain(PAGES_NAME, "syncing"));
+        let synced = pages.sync().map_err(CheckpointError::map_sync_or_rename_error(PAGES_NAME, "syncing"));
         store.poison_on_error(synced)?;
         let written = self.manifest.write(store.disk.as_ref(), &store.directory);
         store.poison_on_error(written)?;
@@ -160,8 +169,8 @@ impl<'s> Draft<'s> {
         let end = first + count;
         if end as u64 > self.slots {
             let slots = (end as u64).next_multiple_of(GROWTH_SLOTS);
-            let grown = self.store.current.file().allocate(slots * SLOT_BYTES as u64);
-            let grown = grown.map_err(CheckpointError::disk(PAGES_NAME, "growing"));
+            let grown = self.store.current.pages_file().allocate(slots * SLOT_BYTES as u64);
+            let grown = grown.map_err(CheckpointError::map_disk_error(PAGES_NAME, "growing"));
             self.store.poison_on_error(grown)?;
             self.slots = slots;
         }
@@ -171,13 +180,14 @@ impl<'s> Draft<'s> {
         self.used[first..end].fill(true);
         self.lowest = end;
         let source = std::io::ErrorKind::FileTooLarge;
-        u32::try_from(first).map_err(|_| CheckpointError::disk(PAGES_NAME, "growing")(source.into()))
+        u32::try_from(first)
+            .map_err(|_| CheckpointError::map_disk_error(PAGES_NAME, "growing")(source.into()))
     }
 
     /// Releases the slots last allocated by [`Self::allocate_slots`].
     fn release_slots(&mut self, location: &PageLocation) {
         self.lowest = to_usize(location.slot);
-        self.used[self.lowest..][..location.slots()].fill(false);
+        self.used[self.lowest..][..location.slot_count()].fill(false);
     }
 
     fn write_run(&mut self) -> Result<(), CheckpointError> {
@@ -186,8 +196,9 @@ impl<'s> Draft<'s> {
         }
         let bytes = &self.run.blocks.as_slice()[..self.run.slots * SLOT_BYTES];
         let offset = u64::from(self.run.first) * SLOT_BYTES as u64;
-        let written = self.store.current.file().write_durable_at(bytes, offset);
-        self.store.poison_on_error(written.map_err(CheckpointError::disk(PAGES_NAME, "writing")))?;
+        let written = self.store.current.pages_file().write_durable_at(bytes, offset);
+        self.store
+            .poison_on_error(written.map_err(CheckpointError::map_disk_error(PAGES_NAME, "writing")))?;
         self.run.slots = 0;
         Ok(())
     }
@@ -197,9 +208,9 @@ fn to_usize(slot: u32) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
-impl Run {
+impl PageWriteBuffer {
     /// Appends a page in its stored form, padded with zeros.
-    fn add(&mut self, stored: &[u8]) {
+    fn append_page(&mut self, stored: &[u8]) {
         let slots = stored.len().div_ceil(SLOT_BYTES);
         let buffer = &mut self.blocks.as_mut_slice()[self.slots * SLOT_BYTES..][..slots * SLOT_BYTES];
         let (page, rest) = buffer.split_at_mut(stored.len());
@@ -214,14 +225,16 @@ impl PageStore {
     /// manifest that reappears after a power failure is older than both and is removed again.
     fn remove_old_manifests(&self) -> Result<(), CheckpointError> {
         let directory_name = self.directory.display().to_string();
-        let names =
-            self.disk.list(&self.directory).map_err(CheckpointError::disk(&directory_name, "listing"))?;
+        let names = self
+            .disk
+            .list(&self.directory)
+            .map_err(CheckpointError::map_disk_error(&directory_name, "listing"))?;
         let retained = [Some(self.current.number()), self.previous_generation()];
-        for number in names.iter().filter_map(|name| number_of(name)) {
+        for number in names.iter().filter_map(|name| parse_generation_number(name)) {
             if !retained.contains(&Some(number)) {
-                let name = name_of(number);
+                let name = manifest_file_name(number);
                 let removed = self.disk.remove(&self.directory.join(&name));
-                removed.map_err(CheckpointError::disk(&name, "removing"))?;
+                removed.map_err(CheckpointError::map_disk_error(&name, "removing"))?;
             }
         }
         Ok(())

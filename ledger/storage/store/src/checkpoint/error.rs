@@ -107,13 +107,16 @@ impl CheckpointError {
     }
 
     /// Maps the error of a call that leaves the disk in an unknown state: a sync or a rename.
-    pub(super) fn uncertain(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
+    pub(super) fn map_sync_or_rename_error(
+        file: &str,
+        operation: &'static str,
+    ) -> impl FnOnce(io::Error) -> Self {
         let file = file.to_owned();
         move |source| Self::Disk { file, operation, source }
     }
 
     /// Maps the error of any other call. Running out of disk space is recoverable.
-    pub(super) fn disk(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
+    pub(super) fn map_disk_error(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
         let file = file.to_owned();
         move |source| {
             if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {

@@ -3,7 +3,7 @@
 use super::manifest::Manifest;
 use super::page_location::PageLocation;
 use super::{CheckpointError, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
-use crate::disk::{Blocks, File};
+use crate::disk::{BlockAlignedBuffer, File};
 use crossbeam_channel::bounded;
 use std::sync::Arc;
 use std::{iter, thread};
@@ -18,7 +18,7 @@ const READ_AHEAD_PAGES_MIN: usize = 1024;
 const READ_AHEAD_RUNS: usize = 4;
 
 /// A run of contiguous pages.
-type Run<'g> = Vec<(PageId, &'g PageLocation)>;
+type PageRun<'g> = Vec<(PageId, &'g PageLocation)>;
 
 /// A callback that receives each page. Returning an error stops the read.
 pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), String> + 'v;
@@ -40,10 +40,10 @@ impl Generation {
 
     /// Checks that every slot is within the file.
     pub(super) fn open(manifest: Manifest, pages: Arc<dyn File>) -> Result<Self, CheckpointError> {
-        let size = pages.size().map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
+        let size = pages.size().map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
         for (id, location) in &manifest.pages {
-            if location.offset() + (location.slots() * SLOT_BYTES) as u64 > size {
-                return Err(corrupt(*id, location));
+            if location.offset() + (location.slot_count() * SLOT_BYTES) as u64 > size {
+                return Err(corrupt_page_error(*id, location));
             }
         }
         Ok(Self { manifest, pages })
@@ -74,7 +74,7 @@ impl Generation {
         &self.manifest
     }
 
-    pub(super) fn file(&self) -> &Arc<dyn File> {
+    pub(super) fn pages_file(&self) -> &Arc<dyn File> {
         &self.pages
     }
 
@@ -90,9 +90,9 @@ impl Generation {
         let Some(location) = self.manifest.pages.get(&id) else { return Ok(false) };
         let mut stored = vec![0; location.bytes];
         let read_result = self.pages.read_at(&mut stored, location.offset());
-        read_result.map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
-        if !location.unpack(&stored, page) {
-            return Err(corrupt(id, location));
+        read_result.map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
+        if !location.verify_and_decompress(&stored, page) {
+            return Err(corrupt_page_error(id, location));
         }
         Ok(true)
     }
@@ -114,13 +114,14 @@ impl Generation {
         is_wanted: &dyn Fn(PageId) -> bool,
         visit: &mut PageVisitor<'_>,
     ) -> Result<(), CheckpointError> {
-        let wanted: Run<'_> = self.pages().filter(|(id, _)| is_wanted(*id)).collect();
+        let wanted: PageRun<'_> = self.pages().filter(|(id, _)| is_wanted(*id)).collect();
         if wanted.len() >= READ_AHEAD_PAGES_MIN {
             return self.load_ahead(wanted, visit);
         }
         let buffer_bytes = wanted.len().min(RUN_PAGES) * PAGE_BYTES;
-        let (mut stored, mut pages) = (Blocks::zeroed(buffer_bytes), Blocks::zeroed(buffer_bytes));
-        for run in runs(wanted) {
+        let (mut stored, mut pages) =
+            (BlockAlignedBuffer::zeroed(buffer_bytes), BlockAlignedBuffer::zeroed(buffer_bytes));
+        for run in group_into_runs(wanted) {
             self.read_run(&run, &mut stored, &mut pages)?;
             visit_run(&run, &pages, visit)?;
         }
@@ -128,16 +129,16 @@ impl Generation {
     }
 
     /// Like [`Self::load`], but a separate thread reads ahead while pages are visited.
-    fn load_ahead(&self, wanted: Run<'_>, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
+    fn load_ahead(&self, wanted: PageRun<'_>, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         thread::scope(|scope| {
             let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
             let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
             for _ in 0..READ_AHEAD_RUNS {
-                let _sent = empty_tx.send(Blocks::zeroed(RUN_PAGES * PAGE_BYTES));
+                let _sent = empty_tx.send(BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES));
             }
             let read_all = move || {
-                let mut stored = Blocks::zeroed(RUN_PAGES * PAGE_BYTES);
-                for (run, mut pages) in runs(wanted).zip(&empty_rx) {
+                let mut stored = BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES);
+                for (run, mut pages) in group_into_runs(wanted).zip(&empty_rx) {
                     let result = self.read_run(&run, &mut stored, &mut pages);
                     let is_last = result.is_err();
                     if filled_tx.send(result.map(|()| (run, pages))).is_err() || is_last {
@@ -147,7 +148,8 @@ impl Generation {
             };
             let spawned =
                 thread::Builder::new().name("fen-read-ahead".to_owned()).spawn_scoped(scope, read_all);
-            spawned.map_err(CheckpointError::disk(PAGES_NAME, "starting the read-ahead thread for"))?;
+            spawned
+                .map_err(CheckpointError::map_disk_error(PAGES_NAME, "starting the read-ahead thread for"))?;
             for result in filled_rx {
                 let (run, pages) = result?;
                 visit_run(&run, &pages, visit)?;
@@ -160,34 +162,34 @@ impl Generation {
     /// Reads a run of contiguous pages in their stored form and unpacks them.
     fn read_run(
         &self,
-        run: &Run<'_>,
-        stored: &mut Blocks,
-        pages: &mut Blocks,
+        run: &PageRun<'_>,
+        stored: &mut BlockAlignedBuffer,
+        pages: &mut BlockAlignedBuffer,
     ) -> Result<(), CheckpointError> {
-        let slots: usize = run.iter().map(|(_, location)| location.slots()).sum();
+        let slots: usize = run.iter().map(|(_, location)| location.slot_count()).sum();
         let offset = run.first().map_or(0, |(_, first)| first.offset());
         let stored = &mut stored.as_mut_slice()[..slots * SLOT_BYTES];
         let read_result = self.pages.read_once_at(stored, offset);
-        read_result.map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
+        read_result.map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
         let mut rest = &*stored;
         for ((id, location), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
-            if !location.unpack(&rest[..location.bytes], page) {
-                return Err(corrupt(*id, location));
+            if !location.verify_and_decompress(&rest[..location.bytes], page) {
+                return Err(corrupt_page_error(*id, location));
             }
-            rest = &rest[location.slots() * SLOT_BYTES..];
+            rest = &rest[location.slot_count() * SLOT_BYTES..];
         }
         Ok(())
     }
 }
 
 /// Groups pages into contiguous runs, keeping their order.
-fn runs(pages: Run<'_>) -> impl Iterator<Item = Run<'_>> {
+fn group_into_runs(pages: PageRun<'_>) -> impl Iterator<Item = PageRun<'_>> {
     let mut rest = pages.into_iter().peekable();
     iter::from_fn(move || {
         let mut run = vec![rest.next()?];
         while run.len() < RUN_PAGES
             && let Some((_, next)) = rest.peek()
-            && run.last().is_some_and(|(_, last)| last.end() == Some(next.slot))
+            && run.last().is_some_and(|(_, last)| last.end_slot() == Some(next.slot))
         {
             run.extend(rest.next());
         }
@@ -195,7 +197,11 @@ fn runs(pages: Run<'_>) -> impl Iterator<Item = Run<'_>> {
     })
 }
 
-fn visit_run(run: &Run<'_>, pages: &Blocks, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
+fn visit_run(
+    run: &PageRun<'_>,
+    pages: &BlockAlignedBuffer,
+    visit: &mut PageVisitor<'_>,
+) -> Result<(), CheckpointError> {
     for ((id, _), bytes) in run.iter().zip(pages.as_slice().chunks_exact(PAGE_BYTES)) {
         let PageId { table, page } = *id;
         visit(*id, bytes).map_err(|reason| CheckpointError::Rejected { table, page, reason })?;
@@ -203,7 +209,7 @@ fn visit_run(run: &Run<'_>, pages: &Blocks, visit: &mut PageVisitor<'_>) -> Resu
     Ok(())
 }
 
-fn corrupt(id: PageId, location: &PageLocation) -> CheckpointError {
+fn corrupt_page_error(id: PageId, location: &PageLocation) -> CheckpointError {
     let PageId { table, page } = id;
     CheckpointError::CorruptPage { table, page, file: PAGES_NAME.to_owned(), offset: location.offset() }
 }

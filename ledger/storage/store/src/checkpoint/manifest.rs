@@ -13,7 +13,7 @@ use std::path::Path;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The current format version, which is also the newest that this release can read.
-pub(super) const VERSION: u32 = 2;
+pub(super) const FORMAT_VERSION: u32 = 2;
 
 /// The format of release 0.1.0: uncompressed pages in page-sized slots. It is written if all pages are stored
 /// that way.
@@ -23,17 +23,17 @@ const UNCOMPRESSED_VERSION: u32 = 1;
 pub(super) const SLOTS_PER_LEGACY_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
 
 const MAGIC: [u8; 8] = *b"FEN-PAGE";
-const PREFIX: &str = "MANIFEST-";
+const FILE_NAME_PREFIX: &str = "MANIFEST-";
 
 /// Returns the file name of a generation's manifest.
-pub(super) fn name_of(generation: u64) -> String {
-    format!("{PREFIX}{generation:020}")
+pub(super) fn manifest_file_name(generation: u64) -> String {
+    format!("{FILE_NAME_PREFIX}{generation:020}")
 }
 
 /// Returns the generation number if `name` is a manifest's file name.
-pub(super) fn number_of(name: &str) -> Option<u64> {
-    let number = name.strip_prefix(PREFIX)?.parse().ok()?;
-    (name_of(number) == name).then_some(number)
+pub(super) fn parse_generation_number(name: &str) -> Option<u64> {
+    let number = name.strip_prefix(FILE_NAME_PREFIX)?.parse().ok()?;
+    (manifest_file_name(number) == name).then_some(number)
 }
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -91,7 +91,7 @@ impl Manifest {
         let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
         let mut head = ManifestPrefix {
             magic: MAGIC,
-            version: if is_legacy { UNCOMPRESSED_VERSION } else { VERSION },
+            version: if is_legacy { UNCOMPRESSED_VERSION } else { FORMAT_VERSION },
             checksum: 0,
             generation: self.generation,
             pages: self.pages.len() as u64,
@@ -115,7 +115,7 @@ impl Manifest {
 
     /// Decodes the contents of the manifest file for `generation`.
     pub(super) fn decode(bytes: &[u8], generation: u64) -> Result<Self, CheckpointError> {
-        let file = name_of(generation);
+        let file = manifest_file_name(generation);
         let corrupt = |reason| CheckpointError::Corrupt { file: file.clone(), reason };
         let Ok((head, rest)) = ManifestPrefix::read_from_prefix(bytes) else {
             return Err(corrupt("it is too short to be a manifest"));
@@ -123,8 +123,8 @@ impl Manifest {
         if head.magic != MAGIC {
             return Err(corrupt("it is not a manifest"));
         }
-        if head.version > VERSION {
-            return Err(CheckpointError::Newer { file, found: head.version, supported: VERSION });
+        if head.version > FORMAT_VERSION {
+            return Err(CheckpointError::Newer { file, found: head.version, supported: FORMAT_VERSION });
         }
         if head.version == 0 || head.checksum != crc32c::crc32c(&bytes[CHECKSUM_FROM..]) {
             return Err(corrupt("its checksum does not match"));
@@ -152,28 +152,32 @@ impl Manifest {
 
     /// Reads the manifest of a generation.
     pub(super) fn read(disk: &dyn Disk, directory: &Path, generation: u64) -> Result<Self, CheckpointError> {
-        let name = name_of(generation);
-        let file = disk.open(&directory.join(&name)).map_err(CheckpointError::disk(&name, "opening"))?;
-        let size = file.size().map_err(CheckpointError::disk(&name, "reading"))?;
+        let name = manifest_file_name(generation);
+        let file =
+            disk.open(&directory.join(&name)).map_err(CheckpointError::map_disk_error(&name, "opening"))?;
+        let size = file.size().map_err(CheckpointError::map_disk_error(&name, "reading"))?;
         let mut bytes = vec![0; usize::try_from(size).unwrap_or(usize::MAX)];
-        file.read_at(&mut bytes, 0).map_err(CheckpointError::disk(&name, "reading"))?;
+        file.read_at(&mut bytes, 0).map_err(CheckpointError::map_disk_error(&name, "reading"))?;
         Self::decode(&bytes, generation)
     }
 
     /// Writes the manifest atomically and durably.
     pub(super) fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), CheckpointError> {
-        let (temp_path, name) = (directory.join(TEMP_MANIFEST_NAME), name_of(self.generation));
+        let (temp_path, name) = (directory.join(TEMP_MANIFEST_NAME), manifest_file_name(self.generation));
         match disk.remove(&temp_path) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(CheckpointError::disk(TEMP_MANIFEST_NAME, "removing")(error));
+                return Err(CheckpointError::map_disk_error(TEMP_MANIFEST_NAME, "removing")(error));
             }
             Ok(()) | Err(_) => {}
         }
-        let file = disk.create(&temp_path).map_err(CheckpointError::disk(TEMP_MANIFEST_NAME, "creating"))?;
-        file.write_at(&self.encode(), 0).map_err(CheckpointError::disk(TEMP_MANIFEST_NAME, "writing"))?;
-        file.sync().map_err(CheckpointError::uncertain(TEMP_MANIFEST_NAME, "syncing"))?;
+        let file = disk
+            .create(&temp_path)
+            .map_err(CheckpointError::map_disk_error(TEMP_MANIFEST_NAME, "creating"))?;
+        file.write_at(&self.encode(), 0)
+            .map_err(CheckpointError::map_disk_error(TEMP_MANIFEST_NAME, "writing"))?;
+        file.sync().map_err(CheckpointError::map_sync_or_rename_error(TEMP_MANIFEST_NAME, "syncing"))?;
         let swapped = disk.rename(&temp_path, &directory.join(&name)).and_then(|()| disk.sync_dir(directory));
-        swapped.map_err(CheckpointError::uncertain(&name, "naming"))
+        swapped.map_err(CheckpointError::map_sync_or_rename_error(&name, "naming"))
     }
 }
 
@@ -200,7 +204,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn manifest() -> Manifest {
+    fn sample_manifest() -> Manifest {
         let mut pages = BTreeMap::new();
         for page in 0..5 {
             let bytes = if page == 3 { PAGE_BYTES } else { 9_000 };
@@ -218,16 +222,16 @@ mod tests {
 
     #[test]
     fn names_sort_by_generation() {
-        assert_eq!(name_of(3), "MANIFEST-00000000000000000003");
-        assert_eq!(number_of(&name_of(u64::MAX)), Some(u64::MAX));
-        assert_eq!(number_of("MANIFEST-3"), None);
-        assert_eq!(number_of(TEMP_MANIFEST_NAME), None);
+        assert_eq!(manifest_file_name(3), "MANIFEST-00000000000000000003");
+        assert_eq!(parse_generation_number(&manifest_file_name(u64::MAX)), Some(u64::MAX));
+        assert_eq!(parse_generation_number("MANIFEST-3"), None);
+        assert_eq!(parse_generation_number(TEMP_MANIFEST_NAME), None);
     }
 
     #[test]
     fn manifest_round_trips_and_detects_bit_flips() {
-        let bytes = manifest().encode();
-        assert_eq!(Manifest::decode(&bytes, 12).unwrap(), manifest());
+        let bytes = sample_manifest().encode();
+        assert_eq!(Manifest::decode(&bytes, 12).unwrap(), sample_manifest());
         assert!(Manifest::decode(&bytes, 13).is_err());
         for bit in 0..bytes.len() * 8 {
             let mut corrupted = bytes.clone();
@@ -241,7 +245,7 @@ mod tests {
 
     #[test]
     fn uncompressed_legacy_format_is_read() {
-        let mut bytes = manifest().encode();
+        let mut bytes = sample_manifest().encode();
         bytes[8] = 1;
         for item in bytes[HEAD_BYTES + 6..].as_chunks_mut::<ENTRY_BYTES>().0 {
             item[18..20].fill(0);
@@ -253,7 +257,7 @@ mod tests {
 
     #[test]
     fn newer_version_is_reported() {
-        let mut bytes = manifest().encode();
+        let mut bytes = sample_manifest().encode();
         bytes[8] = 4;
         let text = Manifest::decode(&bytes, 12).unwrap_err().to_string();
         let name = "MANIFEST-00000000000000000012";
@@ -267,7 +271,7 @@ mod tests {
 
     #[test]
     fn unordered_pages_are_rejected_despite_valid_checksum() {
-        let mut bytes = manifest().encode();
+        let mut bytes = sample_manifest().encode();
         let first = HEAD_BYTES + 6;
         bytes.copy_within(first..first + ENTRY_BYTES, first + ENTRY_BYTES);
         let text = Manifest::decode(&with_valid_checksum(bytes), 12).unwrap_err().to_string();

@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-const NAME: &str = "VERIFY";
+const MARKER_FILE_NAME: &str = "VERIFY";
 
 /// The marker of one checkpoint directory. See the module documentation.
 #[derive(Clone)]
@@ -24,7 +24,7 @@ impl CorruptionMarker {
 
     /// Durably creates the marker.
     pub fn set(&self) -> io::Result<()> {
-        match self.disk.create(&self.directory.join(NAME)) {
+        match self.disk.create(&self.directory.join(MARKER_FILE_NAME)) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
             Ok(_) | Err(_) => self.disk.sync_dir(&self.directory),
         }
@@ -32,12 +32,12 @@ impl CorruptionMarker {
 
     /// Returns whether the marker exists, or may exist because the directory cannot be read.
     pub fn is_set(&self) -> bool {
-        let opened = self.disk.open(&self.directory.join(NAME));
+        let opened = self.disk.open(&self.directory.join(MARKER_FILE_NAME));
         !opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
     }
 
     /// Removes the marker. If it reappears after a power failure, the pages are verified once more.
     pub fn clear(&self) -> io::Result<()> {
-        self.disk.remove(&self.directory.join(NAME))
+        self.disk.remove(&self.directory.join(MARKER_FILE_NAME))
     }
 }

@@ -22,17 +22,17 @@ impl PageLocation {
     }
 
     /// Returns the number of slots that the page occupies.
-    pub(super) fn slots(&self) -> usize {
+    pub(super) fn slot_count(&self) -> usize {
         self.bytes.div_ceil(SLOT_BYTES)
     }
 
     /// Returns the slot after the page's last one.
-    pub(super) fn end(&self) -> Option<u32> {
-        self.slot.checked_add(u32::try_from(self.slots()).ok()?)
+    pub(super) fn end_slot(&self) -> Option<u32> {
+        self.slot.checked_add(u32::try_from(self.slot_count()).ok()?)
     }
 
     /// Verifies and decompresses a stored page. Returns false if it is corrupt.
-    pub(super) fn unpack(&self, stored: &[u8], page: &mut [u8]) -> bool {
+    pub(super) fn verify_and_decompress(&self, stored: &[u8], page: &mut [u8]) -> bool {
         if crc32c::crc32c(stored) != self.checksum {
             return false;
         }

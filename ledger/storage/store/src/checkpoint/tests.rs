@@ -1,20 +1,20 @@
 //! End-to-end tests of the page store.
 
 use super::*;
-use crate::disk::{Call, Effect, InjectedFault, MemoryDisk, RealDisk};
+use crate::disk::{DiskCallKind, InjectedFault, InjectedFaultEffect, MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "checkpoint";
 
 /// The expected contents of a checkpoint: the version of each page.
-type Model = BTreeMap<PageId, u64>;
+type ExpectedPages = BTreeMap<PageId, u64>;
 
 fn open(disk: &MemoryDisk) -> Result<PageStore, CheckpointError> {
     PageStore::open(Arc::new(disk.clone()), Path::new(DIRECTORY))
 }
 
 /// Generates a page's contents. Some pages compress well, some poorly and some not at all.
-fn page_of(id: PageId, version: u64) -> Vec<u8> {
+fn sample_page(id: PageId, version: u64) -> Vec<u8> {
     let seed = u64::from(id.table) << 48 | u64::from(id.page) << 16 | version;
     let mut word = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15);
     let noise = PAGE_BYTES / 8 / 4 * usize::try_from(seed % 5).unwrap();
@@ -29,21 +29,21 @@ fn page_of(id: PageId, version: u64) -> Vec<u8> {
 
 /// Returns the pages that checkpoint `number` changes, in growing tables, and the page that it removes, if
 /// any.
-fn changes(number: u64) -> (Vec<PageId>, Option<PageId>) {
+fn page_changes(number: u64) -> (Vec<PageId>, Option<PageId>) {
     let id = |table, page: u64| PageId { table, page: u32::try_from(page).unwrap() };
     let changed = vec![id(1, number), id(1, number / 2), id(2, number % 3), id(7, 0)];
     (changed, (number % 4 == 3).then(|| id(1, number - 1)))
 }
 
-fn header_of(number: u64) -> Vec<u8> {
+fn sample_header(number: u64) -> Vec<u8> {
     format!("checkpoint {number}").into_bytes()
 }
 
 /// Returns the expected pages after `number` checkpoints.
-fn model_of(number: u64) -> Model {
-    let mut model = Model::new();
+fn expected_pages_after(number: u64) -> ExpectedPages {
+    let mut model = ExpectedPages::new();
     for number in 1..=number {
-        let (changed, removed) = changes(number);
+        let (changed, removed) = page_changes(number);
         model.extend(changed.into_iter().map(|id| (id, number)));
         removed.map(|id| model.remove(&id));
     }
@@ -54,33 +54,33 @@ fn model_of(number: u64) -> Model {
 fn write(store: &mut PageStore) -> Result<u64, CheckpointError> {
     // Use the number in the header rather than the generation, because a failed checkpoint may consume a
     // generation.
-    let number = next_of(store.header());
-    let (changed, removed) = changes(number);
-    let mut draft = store.draft()?;
+    let number = next_checkpoint_number(store.header());
+    let (changed, removed) = page_changes(number);
+    let mut draft = store.begin_draft()?;
     for id in changed {
-        draft.put(id, &page_of(id, number))?;
+        draft.put_page(id, &sample_page(id, number))?;
     }
     if let Some(id) = removed {
         draft.remove(id);
     }
-    draft.finish(&header_of(number))?;
+    draft.finish(&sample_header(number))?;
     Ok(number)
 }
 
-fn next_of(header: &[u8]) -> u64 {
+fn next_checkpoint_number(header: &[u8]) -> u64 {
     let text = core::str::from_utf8(header).unwrap();
     text.strip_prefix("checkpoint ").map_or(0, |number| number.parse().unwrap()) + 1
 }
 
 /// Checks that a generation exactly matches some checkpoint, and returns that checkpoint's number.
-fn check(generation: &Generation) -> Result<u64, CheckpointError> {
-    let number = next_of(generation.header()) - 1;
-    let mut expected = model_of(number).into_iter();
+fn verify_generation(generation: &Generation) -> Result<u64, CheckpointError> {
+    let number = next_checkpoint_number(generation.header()) - 1;
+    let mut expected = expected_pages_after(number).into_iter();
     generation.load(&mut |id, page| {
         let (expected, version) = expected.next().unwrap();
         assert_eq!(id, expected);
         assert_eq!(page.as_ptr().addr() % 4096, 0);
-        assert!(page == page_of(id, version), "page {id:?} of checkpoint {number} has the wrong version");
+        assert!(page == sample_page(id, version), "page {id:?} of checkpoint {number} has the wrong version");
         Ok(())
     })?;
     assert_eq!(expected.next(), None);
@@ -91,25 +91,32 @@ fn check(generation: &Generation) -> Result<u64, CheckpointError> {
 fn successive_checkpoints_are_recovered() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
-    assert_eq!((store.generation(), store.header(), store.previous_generation()), (0, [].as_slice(), None));
+    assert_eq!(
+        (store.generation_number(), store.header(), store.previous_generation()),
+        (0, [].as_slice(), None)
+    );
     for number in 1..12 {
         assert_eq!(write(&mut store).unwrap(), number);
-        assert_eq!(check(&store.current()).unwrap(), number);
+        assert_eq!(verify_generation(&store.current()).unwrap(), number);
         if number % 3 == 0 {
-            disk.crash(number);
+            disk.simulate_power_loss(number);
             store = open(&disk).unwrap();
-            assert_eq!(check(&store.current()).unwrap(), number);
+            assert_eq!(verify_generation(&store.current()).unwrap(), number);
             let shared = Arc::new(disk.clone());
             let mut older = PageStore::open_generation(shared, Path::new(DIRECTORY), number - 1).unwrap();
-            assert_eq!(check(&older.current()).unwrap(), number - 1, "the previous generation is intact");
+            assert_eq!(
+                verify_generation(&older.current()).unwrap(),
+                number - 1,
+                "the previous generation is intact"
+            );
         }
         assert_eq!(store.previous_generation(), (number > 1).then(|| number - 1));
     }
     let id = PageId { table: 2, page: 1 };
     let mut page = vec![0; PAGE_BYTES];
-    let version = model_of(11)[&id];
+    let version = expected_pages_after(11)[&id];
     assert!(store.current().read(id, &mut page).unwrap());
-    assert!(page == page_of(id, version));
+    assert!(page == sample_page(id, version));
     assert!(!store.current().read(PageId { table: 3, page: 1 }, &mut page).unwrap());
     let manifests = disk.list(Path::new(DIRECTORY)).unwrap();
     assert_eq!(manifests.len(), 3, "expected two manifests and the page file: {manifests:?}");
@@ -126,7 +133,7 @@ fn checkpoints_persist_on_a_real_disk() {
         write(&mut store).unwrap();
     }
     drop(store);
-    assert_eq!(check(&open().current()).unwrap(), 5);
+    assert_eq!(verify_generation(&open().current()).unwrap(), 5);
 }
 
 #[test]
@@ -134,7 +141,7 @@ fn only_changed_pages_are_written_and_space_is_reused() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     let ids: Vec<_> = (0..60).map(|page| PageId { table: 0, page }).collect();
-    let page = page_of(ids[0], 0);
+    let page = sample_page(ids[0], 0);
     store.write_checkpoint(ids.iter().map(|id| (*id, page.as_slice())), b"").unwrap();
     let hashes: std::collections::BTreeSet<_> =
         store.current().pages().map(|(_, location)| location.hash).collect();
@@ -143,8 +150,8 @@ fn only_changed_pages_are_written_and_space_is_reused() {
     let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
     for number in 1..40 {
         let before = store.current();
-        let mut draft = store.draft().unwrap();
-        draft.put(ids[number % 7], &page_of(ids[0], number as u64)).unwrap();
+        let mut draft = store.begin_draft().unwrap();
+        draft.put_page(ids[number % 7], &sample_page(ids[0], number as u64)).unwrap();
         assert_eq!(draft.written(), 1);
         draft.finish(b"").unwrap();
         let after = store.current();
@@ -162,19 +169,19 @@ fn dropped_draft_has_no_effect() {
         write(&mut store).unwrap();
     }
     for _ in 0..50 {
-        let mut draft = store.draft().unwrap();
-        for (id, version) in model_of(3) {
-            draft.put(id, &page_of(id, version + 9)).unwrap();
+        let mut draft = store.begin_draft().unwrap();
+        for (id, version) in expected_pages_after(3) {
+            draft.put_page(id, &sample_page(id, version + 9)).unwrap();
         }
     }
-    assert_eq!(check(&store.current()).unwrap(), 3);
+    assert_eq!(verify_generation(&store.current()).unwrap(), 3);
     assert!(matches!(
-        store.draft().unwrap().finish(&vec![0; HEADER_BYTES_MAX + 1]),
+        store.begin_draft().unwrap().finish(&vec![0; HEADER_BYTES_MAX + 1]),
         Err(CheckpointError::TooLarge { .. })
     ));
     assert_eq!(write(&mut store).unwrap(), 4);
-    disk.crash(0);
-    assert_eq!(check(&open(&disk).unwrap().current()).unwrap(), 4);
+    disk.simulate_power_loss(0);
+    assert_eq!(verify_generation(&open(&disk).unwrap().current()).unwrap(), 4);
 }
 
 #[test]
@@ -187,7 +194,7 @@ fn reader_pins_its_generation() {
         held.push(store.current());
     }
     for (generation, number) in held.iter().zip(1..) {
-        assert_eq!(check(generation).unwrap(), number);
+        assert_eq!(verify_generation(generation).unwrap(), number);
     }
 }
 
@@ -195,7 +202,7 @@ fn reader_pins_its_generation() {
 /// interrupted, the next run must find the last finished checkpoint or the one being written.
 fn run_lifetime(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), CheckpointError> {
     let mut store = open(disk)?;
-    let number = check(&store.current())?;
+    let number = verify_generation(&store.current())?;
     assert!(number == *finished || number == *finished + 1, "{number} after {finished}");
     *finished = number;
     for _ in 0..checkpoints {
@@ -208,16 +215,20 @@ fn run_lifetime(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Resu
 fn survives_power_loss_at_every_call() {
     let disk = MemoryDisk::new();
     run_lifetime(&disk, &mut 0, 3).unwrap();
-    for after in 0..disk.calls() {
+    for after in 0..disk.call_count() {
         for seed in [after, after + 1000] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
-            disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
+            disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
             assert!(run_lifetime(&disk, &mut finished, 3).is_err());
-            disk.crash(seed);
-            disk.fail(InjectedFault { call: None, after: (after * 5 + seed) % 17, effect: Effect::Halt });
+            disk.simulate_power_loss(seed);
+            disk.inject_fault(InjectedFault {
+                call: None,
+                after: (after * 5 + seed) % 17,
+                effect: InjectedFaultEffect::Halt,
+            });
             let _ = run_lifetime(&disk, &mut finished, 1);
-            disk.crash(seed + 7);
+            disk.simulate_power_loss(seed + 7);
             run_lifetime(&disk, &mut finished, 1)
                 .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
         }
@@ -234,7 +245,7 @@ fn run_two_lifetimes(disk: &MemoryDisk, finished: &mut u64) -> Result<(), Checkp
 fn calls_in_two_lifetimes() -> u64 {
     let disk = MemoryDisk::new();
     run_two_lifetimes(&disk, &mut 0).unwrap();
-    disk.calls()
+    disk.call_count()
 }
 
 #[test]
@@ -242,12 +253,12 @@ fn survives_kill_at_every_call() {
     for after in 0..calls_in_two_lifetimes() {
         let disk = MemoryDisk::new();
         let mut finished = 0;
-        disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
+        disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
         assert!(run_two_lifetimes(&disk, &mut finished).is_err());
-        disk.kill();
+        disk.simulate_process_kill();
         run_lifetime(&disk, &mut finished, 0).unwrap();
         // Anything that has been read once is durable from then on.
-        disk.crash(after);
+        disk.simulate_power_loss(after);
         run_lifetime(&disk, &mut finished, 1).unwrap();
     }
 }
@@ -255,12 +266,12 @@ fn survives_kill_at_every_call() {
 #[test]
 fn survives_failure_of_every_call() {
     for after in 0..calls_in_two_lifetimes() {
-        for effect in [Effect::Fail, Effect::Tear(after)] {
+        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after)] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
-            disk.fail(InjectedFault { call: None, after, effect });
+            disk.inject_fault(InjectedFault { call: None, after, effect });
             let _ = run_two_lifetimes(&disk, &mut finished);
-            disk.crash(after);
+            disk.simulate_power_loss(after);
             run_lifetime(&disk, &mut finished, 1)
                 .unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
         }
@@ -272,11 +283,15 @@ fn failed_sync_stops_further_writes() {
     let disk = MemoryDisk::new();
     let mut store = open(&disk).unwrap();
     write(&mut store).unwrap();
-    disk.fail(InjectedFault { call: Some(Call::Sync), after: 1, effect: Effect::Fail });
+    disk.inject_fault(InjectedFault {
+        call: Some(DiskCallKind::Sync),
+        after: 1,
+        effect: InjectedFaultEffect::Fail,
+    });
     assert!(matches!(write(&mut store), Err(CheckpointError::Disk { .. })));
     let error = write(&mut store).unwrap_err();
     assert!(error.to_string().starts_with("checkpoints have stopped after an error ("), "{error}");
-    assert_eq!(check(&store.current()).unwrap(), 1, "the current checkpoint is still readable");
+    assert_eq!(verify_generation(&store.current()).unwrap(), 1, "the current checkpoint is still readable");
 }
 
 #[test]
@@ -290,15 +305,15 @@ fn full_disk_preserves_previous_checkpoint() {
         let error = write(&mut store).unwrap_err();
         assert!(matches!(error, CheckpointError::Full { .. }), "{error}");
     }
-    let mut draft = store.draft().unwrap();
+    let mut draft = store.begin_draft().unwrap();
     let mut ids = (0..500).map(|page| PageId { table: 9, page });
-    let error = ids.find_map(|id| draft.put(id, &page_of(id, 0)).err()).unwrap();
+    let error = ids.find_map(|id| draft.put_page(id, &sample_page(id, 0)).err()).unwrap();
     assert!(matches!(error, CheckpointError::Full { .. }), "{error}");
-    assert_eq!(check(&store.current()).unwrap(), 1);
+    assert_eq!(verify_generation(&store.current()).unwrap(), 1);
     disk.set_capacity(None);
     assert_eq!(write(&mut store).unwrap(), 2);
-    disk.crash(0);
-    assert_eq!(check(&open(&disk).unwrap().current()).unwrap(), 2);
+    disk.simulate_power_loss(0);
+    assert_eq!(verify_generation(&open(&disk).unwrap().current()).unwrap(), 2);
 }
 
 /// Every call on a draft hits a full disk at some point and is retried.
@@ -319,18 +334,18 @@ fn draft_resumes_when_space_is_available() {
         panic!("the call failed despite enough disk space");
     };
     let full_capacity = 300 * PAGE_BYTES as u64;
-    let mut draft = store.draft().unwrap();
+    let mut draft = store.begin_draft().unwrap();
     for id in &ids {
-        with_retries(&mut || draft.put(*id, &page_of(*id, 1)), full_capacity);
+        with_retries(&mut || draft.put_page(*id, &sample_page(*id, 1)), full_capacity);
     }
     with_retries(&mut || draft.finish(b"full at times").map(|_| ()), full_capacity);
     drop(draft);
-    disk.crash(0);
+    disk.simulate_power_loss(0);
     let store = open(&disk).unwrap();
     let mut count = 0;
     let mut visit = |id, page: &[u8]| {
         count += 1;
-        assert!(page == page_of(id, 1));
+        assert!(page == sample_page(id, 1));
         Ok(())
     };
     store.load(&mut visit).unwrap();
@@ -348,9 +363,9 @@ fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     let current = store.current();
     let (_, location) = current.pages().find(|(page, _)| *page == id).unwrap();
     let offset = location.offset() + location.bytes as u64 / 2;
-    assert!(disk.flip(&Path::new(DIRECTORY).join(PAGES_NAME), offset, 3));
+    assert!(disk.flip_bit(&Path::new(DIRECTORY).join(PAGES_NAME), offset, 3));
     drop(store);
-    let text = check(&open(&disk).unwrap().current()).unwrap_err().to_string();
+    let text = verify_generation(&open(&disk).unwrap().current()).unwrap_err().to_string();
     assert!(
         text.starts_with(&format!("page 4 of table 1 is corrupt (pages at byte {})", location.offset())),
         "{text}"
@@ -359,12 +374,12 @@ fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     assert!(open(&disk).unwrap().current().read(id, &mut page).is_err());
 
     let shared = || -> Arc<dyn Disk> { Arc::new(disk.clone()) };
-    assert_eq!(PageStore::generations(&disk, Path::new(DIRECTORY)).unwrap(), [3, 4]);
+    assert_eq!(PageStore::list_generations(&disk, Path::new(DIRECTORY)).unwrap(), [3, 4]);
     let mut older = PageStore::open_generation(shared(), Path::new(DIRECTORY), 3).unwrap();
-    assert_eq!(check(&older.current()).unwrap(), 3);
+    assert_eq!(verify_generation(&older.current()).unwrap(), 3);
     assert_eq!(write(&mut older).unwrap(), 4);
-    assert_eq!(older.generation(), 5, "the corrupt generation's number is not reused");
-    assert_eq!(check(&open(&disk).unwrap().current()).unwrap(), 4);
+    assert_eq!(older.generation_number(), 5, "the corrupt generation's number is not reused");
+    assert_eq!(verify_generation(&open(&disk).unwrap().current()).unwrap(), 4);
     let missing = PageStore::open_generation(shared(), Path::new(DIRECTORY), 9).err().unwrap();
     assert!(matches!(missing, CheckpointError::Missing { .. }), "{missing}");
 }
@@ -377,13 +392,13 @@ fn corrupt_manifest_is_reported() {
         write(&mut store).unwrap();
     }
     let name = "MANIFEST-00000000000000000003";
-    assert!(disk.flip(&Path::new(DIRECTORY).join(name), 70, 0));
+    assert!(disk.flip_bit(&Path::new(DIRECTORY).join(name), 70, 0));
     let text = open(&disk).err().unwrap().to_string();
     assert!(text.starts_with(&format!("{name} is corrupt: its checksum does not match")), "{text}");
-    disk.flip(&Path::new(DIRECTORY).join(name), 70, 0);
-    disk.flip(&Path::new(DIRECTORY).join("MANIFEST-00000000000000000002"), 70, 0);
+    disk.flip_bit(&Path::new(DIRECTORY).join(name), 70, 0);
+    disk.flip_bit(&Path::new(DIRECTORY).join("MANIFEST-00000000000000000002"), 70, 0);
     let store = open(&disk).unwrap();
-    assert_eq!((store.generation(), store.previous_generation()), (3, None));
+    assert_eq!((store.generation_number(), store.previous_generation()), (3, None));
 }
 
 #[test]
@@ -416,7 +431,7 @@ fn uncompressed_layout_matches_first_release() {
     let mut store = open(&disk).unwrap();
     let ids: Vec<_> = (0..9).map(|page| PageId { table: 3, page }).collect();
     let manifest = |store: &PageStore| {
-        let name = format!("MANIFEST-{:020}", store.generation());
+        let name = format!("MANIFEST-{:020}", store.generation_number());
         let file = disk.open(&Path::new(DIRECTORY).join(name)).unwrap();
         let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
         file.read_at(&mut bytes, 0).unwrap();
@@ -425,7 +440,7 @@ fn uncompressed_layout_matches_first_release() {
     for version in 0..5 {
         let mut draft = store.uncompressed_draft().unwrap();
         for id in &ids[version..] {
-            draft.put(*id, &page_of(*id, version as u64)).unwrap();
+            draft.put_page(*id, &sample_page(*id, version as u64)).unwrap();
         }
         draft.finish(b"").unwrap();
         let bytes = manifest(&store);
@@ -435,16 +450,16 @@ fn uncompressed_layout_matches_first_release() {
             let slot = u32::from_le_bytes(*item[24..].first_chunk().unwrap());
             let mut page = vec![0; PAGE_BYTES];
             file.read_at(&mut page, u64::from(slot) * PAGE_BYTES as u64).unwrap();
-            assert_eq!(page, page_of(ids[index], index.min(version) as u64));
+            assert_eq!(page, sample_page(ids[index], index.min(version) as u64));
         }
     }
-    let mut draft = store.draft().unwrap();
-    draft.put(ids[2], &page_of(ids[2], 0)).unwrap();
+    let mut draft = store.begin_draft().unwrap();
+    draft.put_page(ids[2], &sample_page(ids[2], 0)).unwrap();
     draft.finish(b"").unwrap();
     assert_eq!(manifest(&store)[8], 2);
     let mut versions = Vec::new();
     let mut visit = |id: PageId, page: &[u8]| {
-        versions.extend((0..5).find(|version| page_of(id, *version) == page));
+        versions.extend((0..5).find(|version| sample_page(id, *version) == page));
         Ok(())
     };
     store.load(&mut visit).unwrap();

@@ -7,19 +7,19 @@ pub const BLOCK_BYTES: usize = 4096;
 
 #[derive(Clone, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C, align(4096))]
-struct Block([u8; BLOCK_BYTES]);
+struct AlignedBlock([u8; BLOCK_BYTES]);
 
 /// A byte buffer whose address is a multiple of [`BLOCK_BYTES`], so records in it can be viewed in place.
 #[derive(Clone)]
-pub struct Blocks {
-    blocks: Vec<Block>,
+pub struct BlockAlignedBuffer {
+    blocks: Vec<AlignedBlock>,
     length: usize,
 }
 
-impl Blocks {
+impl BlockAlignedBuffer {
     /// Creates a buffer of `length` zero bytes.
     pub fn zeroed(length: usize) -> Self {
-        Self { blocks: vec![Block([0; BLOCK_BYTES]); length.div_ceil(BLOCK_BYTES)], length }
+        Self { blocks: vec![AlignedBlock([0; BLOCK_BYTES]); length.div_ceil(BLOCK_BYTES)], length }
     }
 
     /// Returns the bytes.
@@ -43,13 +43,13 @@ impl Blocks {
     }
 }
 
-impl AsRef<[u8]> for Blocks {
+impl AsRef<[u8]> for BlockAlignedBuffer {
     fn as_ref(&self) -> &[u8] {
         self.as_slice()
     }
 }
 
-impl core::fmt::Debug for Blocks {
+impl core::fmt::Debug for BlockAlignedBuffer {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         write!(f, "Blocks({} bytes)", self.length)
     }

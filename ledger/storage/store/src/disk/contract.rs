@@ -1,6 +1,6 @@
 //! Contract tests that run against every disk implementation.
 
-use super::{BLOCK_BYTES, Blocks, Disk, MemoryDisk, RealDisk};
+use super::{BLOCK_BYTES, BlockAlignedBuffer, Disk, MemoryDisk, RealDisk};
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -39,13 +39,13 @@ fn durable_writes_accept_any_alignment() {
     on_every_disk(|disk| {
         let file = disk.create(Path::new("log")).unwrap();
         file.allocate(4 * BLOCK_BYTES as u64).unwrap();
-        let mut blocks = Blocks::zeroed(2 * BLOCK_BYTES);
+        let mut blocks = BlockAlignedBuffer::zeroed(2 * BLOCK_BYTES);
         blocks.as_mut_slice().fill(7);
         file.write_durable_at(blocks.as_slice(), BLOCK_BYTES as u64).unwrap();
         file.write_durable_at(&blocks.as_slice()[..100], 10).unwrap();
         let mut read = vec![0; 4 * BLOCK_BYTES];
         file.read_at(&mut read, 0).unwrap();
-        let mut once = Blocks::zeroed(4 * BLOCK_BYTES);
+        let mut once = BlockAlignedBuffer::zeroed(4 * BLOCK_BYTES);
         file.read_once_at(once.as_mut_slice(), 0).unwrap();
         assert!(once.as_slice() == read);
         file.read_once_at(&mut once.as_mut_slice()[..7], 5000).unwrap();

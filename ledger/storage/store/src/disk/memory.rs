@@ -1,9 +1,9 @@
 //! A deterministic in-memory disk that can fail in every way that a real one can.
 //!
 //! It tracks written and durable data separately, in 512-byte sectors, the unit that a device writes
-//! atomically. [`MemoryDisk::crash`] uses a seed to choose what survives of the changes since the last sync:
-//! any subset of the sectors, and any prefix of the creations, renames and removals. [`MemoryDisk::fail`]
-//! makes a call fail, tear or halt the machine. [`MemoryDisk::flip`] simulates bit rot.
+//! atomically. [`MemoryDisk::simulate_power_loss`] uses a seed to choose what survives of the changes since the last sync:
+//! any subset of the sectors, and any prefix of the creations, renames and removals. [`MemoryDisk::inject_fault`]
+//! makes a call fail, tear or halt the machine. [`MemoryDisk::flip_bit`] simulates bit rot.
 //!
 //! **Invariants.** There is no clock, no thread and no randomness beyond the given seeds. After a failed
 //! sync, the unwritten sectors stay volatile until they are written again. As in Linux, a second sync does
@@ -15,7 +15,7 @@
 mod content;
 
 use super::{Disk, File};
-use content::{Content, SeededRng};
+use content::{MemoryFileContent, SeededRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The kinds of call into which a fault can be injected.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Call {
+pub enum DiskCallKind {
     /// Reading from a file.
     Read,
     /// Writing to a file (a durable write is a write and a sync).
@@ -38,12 +38,12 @@ pub enum Call {
 
 /// The effect of an injected fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Effect {
+pub enum InjectedFaultEffect {
     /// The call fails with no effect. Later calls succeed.
     Fail,
     /// A write stores a seeded subset of its sectors and then fails. Any other call fails with no effect.
     Tear(u64),
-    /// The machine halts: this call and all later ones fail until [`MemoryDisk::crash`]. A write or rename
+    /// The machine halts: this call and all later ones fail until [`MemoryDisk::simulate_power_loss`]. A write or rename
     /// has already reached the device, so the crash determines how much of it survives.
     Halt,
 }
@@ -52,28 +52,28 @@ pub enum Effect {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct InjectedFault {
     /// The kind of call to count, or `None` for all calls.
-    pub call: Option<Call>,
+    pub call: Option<DiskCallKind>,
     /// The number of such calls that succeed first.
     pub after: u64,
     /// The effect, which is applied once.
-    pub effect: Effect,
+    pub effect: InjectedFaultEffect,
 }
 
 /// An in-memory disk. Clones share the same state.
 #[derive(Clone, Default)]
 pub struct MemoryDisk {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MemoryDiskState>>,
 }
 
 #[derive(Default)]
-struct State {
+struct MemoryDiskState {
     directories: BTreeSet<PathBuf>,
-    names: Names,
-    names_durable: Names,
+    names: ContentIndexByPath,
+    names_durable: ContentIndexByPath,
     /// The directory changes that are not yet durable, in order.
-    changes: Vec<Change>,
+    changes: Vec<FileNameChange>,
     /// The file contents, by number. Unlinked files remain readable through open handles.
-    contents: Vec<Content>,
+    contents: Vec<MemoryFileContent>,
     pending_faults: Vec<InjectedFault>,
     capacity: Option<u64>,
     calls: u64,
@@ -82,16 +82,16 @@ struct State {
     epoch: u64,
 }
 
-type Names = BTreeMap<PathBuf, usize>;
+type ContentIndexByPath = BTreeMap<PathBuf, usize>;
 
-enum Change {
+enum FileNameChange {
     Create(PathBuf, usize),
     Rename(PathBuf, PathBuf),
     Remove(PathBuf),
 }
 
-impl Change {
-    fn apply(&self, names: &mut Names) {
+impl FileNameChange {
+    fn apply(&self, names: &mut ContentIndexByPath) {
         match self {
             Self::Create(path, content) => {
                 names.insert(path.clone(), *content);
@@ -107,7 +107,7 @@ impl Change {
         }
     }
 
-    fn directory(&self) -> Option<&Path> {
+    fn parent_directory(&self) -> Option<&Path> {
         match self {
             Self::Create(path, _) | Self::Remove(path) | Self::Rename(_, path) => path.parent(),
         }
@@ -130,9 +130,9 @@ fn halted_error() -> io::Error {
     io::Error::other("the machine has stopped")
 }
 
-impl State {
+impl MemoryDiskState {
     /// Counts a call and returns its outcome.
-    fn call(&mut self, call: Call) -> io::Result<CallOutcome> {
+    fn register_call(&mut self, call: DiskCallKind) -> io::Result<CallOutcome> {
         if self.halted {
             return Err(halted_error());
         }
@@ -149,17 +149,19 @@ impl State {
         }
         match due.map(|index| self.pending_faults.remove(index).effect) {
             None => Ok(CallOutcome::Proceed),
-            Some(Effect::Tear(seed)) if call == Call::Write => Ok(CallOutcome::Tear(seed)),
-            Some(Effect::Tear(_) | Effect::Fail) => Err(injected_error()),
-            Some(Effect::Halt) => {
+            Some(InjectedFaultEffect::Tear(seed)) if call == DiskCallKind::Write => {
+                Ok(CallOutcome::Tear(seed))
+            }
+            Some(InjectedFaultEffect::Tear(_) | InjectedFaultEffect::Fail) => Err(injected_error()),
+            Some(InjectedFaultEffect::Halt) => {
                 self.halted = true;
                 Ok(CallOutcome::Halt)
             }
         }
     }
 
-    fn change(&mut self, change: Change) -> io::Result<()> {
-        let outcome = self.call(Call::Name)?;
+    fn apply_name_change(&mut self, change: FileNameChange) -> io::Result<()> {
+        let outcome = self.register_call(DiskCallKind::Name)?;
         change.apply(&mut self.names);
         self.changes.push(change);
         finish(&outcome)
@@ -206,23 +208,23 @@ impl MemoryDisk {
         Self::default()
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, MemoryDiskState> {
         // A poisoned lock is safe to use, because nothing here panics in the middle of an update.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Simulates a power loss and restart. The seed determines which non-durable data survives. Open handles
     /// become invalid, and pending faults are cleared.
-    pub fn crash(&self, seed: u64) {
-        let state = &mut *self.state();
+    pub fn simulate_power_loss(&self, seed: u64) {
+        let state = &mut *self.lock_state();
         let mut rng = SeededRng::new(seed);
-        let surviving = rng.below(state.changes.len() as u64 + 1);
+        let surviving = rng.next_below(state.changes.len() as u64 + 1);
         for change in state.changes.drain(..).take(usize::try_from(surviving).unwrap_or(usize::MAX)) {
             change.apply(&mut state.names_durable);
         }
         state.names = state.names_durable.clone();
         for content in &mut state.contents {
-            content.crash(&mut rng);
+            content.simulate_power_loss(&mut rng);
         }
         state.pending_faults.clear();
         state.halted = false;
@@ -231,8 +233,8 @@ impl MemoryDisk {
 
     /// Simulates killing the process but not the machine. All written data survives, and open handles become
     /// invalid.
-    pub fn kill(&self) {
-        let state = &mut *self.state();
+    pub fn simulate_process_kill(&self) {
+        let state = &mut *self.lock_state();
         state.pending_faults.clear();
         state.halted = false;
         state.epoch += 1;
@@ -240,48 +242,48 @@ impl MemoryDisk {
 
     /// Returns an independent disk with the same contents, like a machine image.
     #[must_use]
-    pub fn image(&self) -> Self {
-        let state = self.state();
-        let image = State {
+    pub fn durable_copy(&self) -> Self {
+        let state = self.lock_state();
+        let image = MemoryDiskState {
             directories: state.directories.clone(),
             names: state.names.clone(),
             names_durable: state.names.clone(),
-            contents: state.contents.iter().map(Content::image).collect(),
-            ..State::default()
+            contents: state.contents.iter().map(MemoryFileContent::durable_copy).collect(),
+            ..MemoryDiskState::default()
         };
         Self { state: Arc::new(Mutex::new(image)) }
     }
 
     /// Schedules a fault.
-    pub fn fail(&self, injection: InjectedFault) {
-        self.state().pending_faults.push(injection);
+    pub fn inject_fault(&self, injection: InjectedFault) {
+        self.lock_state().pending_faults.push(injection);
     }
 
     /// Clears all pending faults.
-    pub fn heal(&self) {
-        self.state().pending_faults.clear();
+    pub fn clear_faults(&self) {
+        self.lock_state().pending_faults.clear();
     }
 
     /// Returns the number of calls so far, excluding opens and listings.
-    pub fn calls(&self) -> u64 {
-        self.state().calls
+    pub fn call_count(&self) -> u64 {
+        self.lock_state().calls
     }
 
     /// Limits the total size of all files. `None` removes the limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
-        self.state().capacity = bytes;
+        self.lock_state().capacity = bytes;
     }
 
     /// Returns the total size of all files, as counted against the limit.
     pub fn used_bytes(&self) -> u64 {
-        self.state().used_bytes()
+        self.lock_state().used_bytes()
     }
 
     /// Durably inverts bit `bit` (0 to 7) of the byte at `offset`. Returns `false` if there is no such byte.
-    pub fn flip(&self, path: &Path, offset: u64, bit: u8) -> bool {
-        let state = &mut *self.state();
+    pub fn flip_bit(&self, path: &Path, offset: u64, bit: u8) -> bool {
+        let state = &mut *self.lock_state();
         match state.names.get(path) {
-            Some(&content) => state.contents[content].flip(offset, bit),
+            Some(&content) => state.contents[content].flip_bit(offset, bit),
             None => false,
         }
     }
@@ -289,7 +291,7 @@ impl MemoryDisk {
 
 impl Disk for MemoryDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let state = self.state();
+        let state = self.lock_state();
         if state.halted {
             return Err(halted_error());
         }
@@ -298,19 +300,19 @@ impl Disk for MemoryDisk {
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let state = &mut *self.state();
+        let state = &mut *self.lock_state();
         state.check_directory(path)?;
         if state.names.contains_key(path) || state.directories.contains(path) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         let content = state.contents.len();
-        state.contents.push(Content::default());
-        state.change(Change::Create(path.to_owned(), content))?;
+        state.contents.push(MemoryFileContent::default());
+        state.apply_name_change(FileNameChange::Create(path.to_owned(), content))?;
         Ok(Arc::new(MemoryFile { disk: self.clone(), content, epoch: state.epoch }))
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        let state = &mut *self.state();
+        let state = &mut *self.lock_state();
         if state.halted {
             return Err(halted_error());
         }
@@ -324,7 +326,7 @@ impl Disk for MemoryDisk {
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        let state = self.state();
+        let state = self.lock_state();
         if state.halted {
             return Err(halted_error());
         }
@@ -339,27 +341,27 @@ impl Disk for MemoryDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let state = &mut *self.state();
+        let state = &mut *self.lock_state();
         state.check_directory(to)?;
         if !state.names.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        state.change(Change::Rename(from.to_owned(), to.to_owned()))
+        state.apply_name_change(FileNameChange::Rename(from.to_owned(), to.to_owned()))
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let state = &mut *self.state();
+        let state = &mut *self.lock_state();
         if !state.names.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        state.change(Change::Remove(path.to_owned()))
+        state.apply_name_change(FileNameChange::Remove(path.to_owned()))
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        let state = &mut *self.state();
-        finish(&state.call(Call::Sync)?)?;
+        let state = &mut *self.lock_state();
+        finish(&state.register_call(DiskCallKind::Sync)?)?;
         let (synced, rest): (Vec<_>, Vec<_>) =
-            state.changes.drain(..).partition(|change| change.directory() == Some(directory));
+            state.changes.drain(..).partition(|change| change.parent_directory() == Some(directory));
         for change in synced {
             change.apply(&mut state.names_durable);
         }
@@ -375,8 +377,8 @@ struct MemoryFile {
 }
 
 impl MemoryFile {
-    fn state(&self) -> io::Result<MutexGuard<'_, State>> {
-        let state = self.disk.state();
+    fn state(&self) -> io::Result<MutexGuard<'_, MemoryDiskState>> {
+        let state = self.disk.lock_state();
         if state.epoch == self.epoch && !state.halted { Ok(state) } else { Err(halted_error()) }
     }
 }
@@ -384,13 +386,13 @@ impl MemoryFile {
 impl File for MemoryFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
-        finish(&state.call(Call::Read)?)?;
+        finish(&state.register_call(DiskCallKind::Read)?)?;
         state.contents[self.content].read(buffer, offset)
     }
 
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
-        let outcome = state.call(Call::Write)?;
+        let outcome = state.register_call(DiskCallKind::Write)?;
         let end = offset.checked_add(buffer.len() as u64).ok_or(io::ErrorKind::FileTooLarge)?;
         state.check_capacity(self.content, end)?;
         let content = &mut state.contents[self.content];
@@ -403,7 +405,7 @@ impl File for MemoryFile {
 
     fn sync(&self) -> io::Result<()> {
         let state = &mut *self.state()?;
-        match state.call(Call::Sync) {
+        match state.register_call(DiskCallKind::Sync) {
             Ok(CallOutcome::Proceed) => {
                 state.contents[self.content].sync();
                 Ok(())
@@ -422,7 +424,7 @@ impl File for MemoryFile {
 
     fn allocate(&self, size: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
-        let outcome = state.call(Call::Allocate)?;
+        let outcome = state.register_call(DiskCallKind::Allocate)?;
         state.check_capacity(self.content, size)?;
         state.contents[self.content].extend(size)?;
         finish(&outcome)

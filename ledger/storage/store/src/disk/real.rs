@@ -116,7 +116,7 @@ impl RealDisk {
     /// Uses a directory that several processes share, such as a mount common to all nodes. It is never locked
     /// or created, and is looked up on every call because it may be temporarily unavailable. Existing files
     /// are opened read-only.
-    pub fn shared(directory: &Path) -> Self {
+    pub fn for_shared_directory(directory: &Path) -> Self {
         Self { root: directory.to_owned(), lock: None }
     }
 
@@ -131,7 +131,7 @@ impl RealDisk {
         &self.root
     }
 
-    fn resolve(&self, path: &Path) -> PathBuf {
+    fn resolve_path(&self, path: &Path) -> PathBuf {
         assert!(path.is_relative(), "a disk's paths are relative to its directory");
         self.root.join(path)
     }
@@ -141,12 +141,13 @@ impl Disk for RealDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         // Shared files are written once and then only read, possibly by a process without write permission.
         let is_writable = self.lock.is_some();
-        let file = fs::OpenOptions::new().read(true).write(is_writable).open(self.resolve(path))?;
+        let file = fs::OpenOptions::new().read(true).write(is_writable).open(self.resolve_path(path))?;
         Ok(Arc::new(RealFile::new(file)))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let file = fs::OpenOptions::new().read(true).write(true).create_new(true).open(self.resolve(path))?;
+        let file =
+            fs::OpenOptions::new().read(true).write(true).create_new(true).open(self.resolve_path(path))?;
         Ok(Arc::new(RealFile::new(file)))
     }
 
@@ -156,12 +157,12 @@ impl Disk for RealDisk {
             let reason = "it does not exist: mount it or create it";
             return Err(io::Error::new(io::ErrorKind::NotFound, reason));
         }
-        fs::create_dir_all(self.resolve(path))
+        fs::create_dir_all(self.resolve_path(path))
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for item in fs::read_dir(self.resolve(directory))? {
+        for item in fs::read_dir(self.resolve_path(directory))? {
             let name = item?.file_name();
             names.push(name.into_string().map_err(|name| {
                 io::Error::new(io::ErrorKind::InvalidData, format!("{} is not UTF-8", name.display()))
@@ -172,15 +173,15 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(self.resolve(from), self.resolve(to))
+        fs::rename(self.resolve_path(from), self.resolve_path(to))
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(self.resolve(path))
+        fs::remove_file(self.resolve_path(path))
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        fs::File::open(self.resolve(directory))?.sync_all()
+        fs::File::open(self.resolve_path(directory))?.sync_all()
     }
 }
 
@@ -198,7 +199,7 @@ impl RealFile {
     }
 
     /// Returns the direct I/O handle, if it can be used for `buffer` at `offset`.
-    fn direct(&self, buffer: &[u8], offset: u64) -> Option<&fs::File> {
+    fn direct_io_handle(&self, buffer: &[u8], offset: u64) -> Option<&fs::File> {
         if !is_block_aligned(buffer, offset) || self.direct_unsupported.load(Ordering::Relaxed) {
             return None;
         }
@@ -230,7 +231,7 @@ impl File for RealFile {
     }
 
     fn read_once_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        if let Some(direct) = self.direct(buffer, offset)
+        if let Some(direct) = self.direct_io_handle(buffer, offset)
             && let Some(result) = self.check_direct_result(direct.read_exact_at(buffer, offset))
         {
             return result;
@@ -247,7 +248,7 @@ impl File for RealFile {
     }
 
     fn write_durable_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
-        if let Some(direct) = self.direct(buffer, offset)
+        if let Some(direct) = self.direct_io_handle(buffer, offset)
             && let Some(result) = self.check_direct_result(direct.write_all_at(buffer, offset))
         {
             return result;
@@ -295,7 +296,7 @@ mod tests {
     fn shared_directory_is_neither_locked_nor_created() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("mount");
-        let (one, other) = (RealDisk::shared(&path), RealDisk::shared(&path));
+        let (one, other) = (RealDisk::for_shared_directory(&path), RealDisk::for_shared_directory(&path));
         assert_eq!(one.create_dir(Path::new("a")).unwrap_err().kind(), io::ErrorKind::NotFound);
         fs::create_dir(&path).unwrap();
         one.create_dir(Path::new("a")).unwrap();

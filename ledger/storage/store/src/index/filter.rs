@@ -4,8 +4,8 @@
 //! At 12 bits per key, the false positive rate is about 1 in 200. A probe costs one cache miss, and the
 //! probes of a batch are independent, so the CPU overlaps them.
 
-use super::key::{FINGERPRINT_BITS, Key};
-use crate::segment::{high_half, narrow};
+use super::key::{FINGERPRINT_BITS, IndexKey};
+use crate::segment::{high_half, usize_to_u32};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of bits per key.
@@ -19,47 +19,50 @@ const PREFETCH_GROUP: usize = 128;
 /// One cache line.
 #[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C, align(64))]
-struct Line {
+struct FilterCacheLine {
     words: [u64; 8],
 }
 
-const _: () = assert!(size_of::<Line>() == LINE_BYTES);
+const _: () = assert!(size_of::<FilterCacheLine>() == LINE_BYTES);
 
 /// A blocked Bloom filter. See the module documentation.
-pub(crate) struct Filter {
-    lines: Vec<Line>,
+pub(crate) struct RunBloomFilter {
+    lines: Vec<FilterCacheLine>,
 }
 
 /// Derives a fingerprint's bit positions within its line, using 6 bits per word.
 #[inline]
-fn spread(fingerprint: u64) -> u64 {
+fn bit_positions(fingerprint: u64) -> u64 {
     let mixed = fingerprint.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mixed = (mixed ^ (mixed >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
     (mixed ^ (mixed >> 32)).wrapping_mul(0xff51_afd7_ed55_8ccd)
 }
 
 #[inline]
-fn line_bits(fingerprint: u64) -> Line {
-    let bits = spread(fingerprint);
-    let mut line = Line::default();
+fn line_bits(fingerprint: u64) -> FilterCacheLine {
+    let bits = bit_positions(fingerprint);
+    let mut line = FilterCacheLine::default();
     for (index, word) in (0u32..).zip(&mut line.words) {
         *word = 1 << (bits >> (16 + 6 * index) & 63);
     }
     line
 }
 
-impl Filter {
+impl RunBloomFilter {
     /// Creates an empty filter sized for `count` keys.
-    pub(crate) fn for_keys(count: u64) -> Self {
+    pub(crate) fn sized_for_keys(count: u64) -> Self {
         Self::zeroed(cache_lines_for_keys(count))
     }
 
     fn zeroed(lines: usize) -> Self {
-        Self { lines: vec![Line::default(); lines.max(1)] }
+        Self { lines: vec![FilterCacheLine::default(); lines.max(1)] }
     }
 
     /// Creates a filter of `bytes` bytes and fills it using `read`.
-    pub(crate) fn filled<E>(bytes: usize, read: impl FnOnce(&mut [u8]) -> Result<(), E>) -> Result<Self, E> {
+    pub(crate) fn read_with<E>(
+        bytes: usize,
+        read: impl FnOnce(&mut [u8]) -> Result<(), E>,
+    ) -> Result<Self, E> {
         let mut filter = Self::zeroed(bytes / LINE_BYTES);
         read(filter.lines.as_mut_slice().as_mut_bytes())?;
         Ok(filter)
@@ -75,7 +78,7 @@ impl Filter {
     #[inline]
     fn line_index(&self, fingerprint: u64) -> usize {
         let choice = fingerprint << (64 - FINGERPRINT_BITS);
-        let count = u64::from(narrow(self.lines.len()));
+        let count = u64::from(usize_to_u32(self.lines.len()));
         usize::try_from(high_half(u128::from(choice) * u128::from(count))).unwrap_or(0)
     }
 
@@ -104,7 +107,7 @@ impl Filter {
     /// Retains the indices whose keys may have been added.
     ///
     /// A group's lines are prefetched before any is tested, so that the memory accesses overlap.
-    pub(crate) fn retain_candidates(&self, keys: &[Key], indices: &mut Vec<usize>) {
+    pub(crate) fn retain_candidates(&self, keys: &[IndexKey], indices: &mut Vec<usize>) {
         let mut retained = 0;
         for begin in (0..indices.len()).step_by(PREFETCH_GROUP) {
             let end = indices.len().min(begin + PREFETCH_GROUP);
@@ -133,7 +136,7 @@ mod tests {
 
     #[test]
     fn no_false_negatives_and_few_false_positives() {
-        let mut filter = Filter::for_keys(100_000);
+        let mut filter = RunBloomFilter::sized_for_keys(100_000);
         let fingerprint = |n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24;
         (0..100_000).for_each(|n| filter.insert(fingerprint(n)));
         assert!((0..100_000).all(|n| filter.may_contain(fingerprint(n))));

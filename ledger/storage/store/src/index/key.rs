@@ -18,18 +18,18 @@ pub(crate) enum KeyKind {
 
 /// An id together with its role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Key {
+pub(crate) struct IndexKey {
     kind: KeyKind,
     id: TransferId,
     fingerprint: u64,
 }
 
-fn fold(a: u64, b: u64) -> u64 {
+fn folded_multiply(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     low_half(product) ^ high_half(product)
 }
 
-impl Key {
+impl IndexKey {
     /// Creates the key for an id in a role.
     #[inline]
     pub(crate) fn new(kind: KeyKind, id: TransferId) -> Self {
@@ -38,8 +38,8 @@ impl Key {
             KeyKind::PendingId => 0x8bb8_4b93_962e_acc9,
         };
         let (low, high) = (low_half(id.get()), high_half(id.get()));
-        let first = fold(low ^ tag, high ^ 0x4b33_a62e_d433_d4a3);
-        let second = fold(first ^ low, 0x4d5a_2da5_1de1_aa47);
+        let first = folded_multiply(low ^ tag, high ^ 0x4b33_a62e_d433_d4a3);
+        let second = folded_multiply(first ^ low, 0x4d5a_2da5_1de1_aa47);
         Self { kind, id, fingerprint: second >> (64 - FINGERPRINT_BITS) }
     }
 

@@ -1,35 +1,38 @@
 //! Merges eight adjacent runs of equal length into one. The grouping depends only on segment numbers. Runs
 //! awaiting a merge share a filter in the meantime.
 
-use super::filter::Filter;
-use super::run::{Entry, Run, RunMetadata, RunWriter};
+use super::filter::RunBloomFilter;
+use super::run::{JournalIndexRun, RunEntry, RunMetadata, RunWriter};
 use crate::segment::JournalError;
 use fen_book::CHUNK_RECORDS;
 use std::hint::select_unpredictable;
 use std::sync::Arc;
 
 /// The number of runs merged into one.
-pub(crate) const FAN_IN: u32 = 8;
+pub(crate) const MERGE_FAN_IN: u32 = 8;
 
 /// Returns the first group of eight runs that is ready to merge, with all segments before `settled`.
-pub(crate) fn next_merge_group(runs: &[Arc<Run>], settled: u32) -> Option<&[Arc<Run>]> {
-    merge_groups(&runs[..runs.partition_point(|run| *run.segments().end() < settled)]).next()
+pub(crate) fn next_merge_group(
+    runs: &[Arc<JournalIndexRun>],
+    settled: u32,
+) -> Option<&[Arc<JournalIndexRun>]> {
+    merge_groups(&runs[..runs.partition_point(|run| *run.segment_range().end() < settled)]).next()
 }
 
 /// Builds a shared filter for the first group of eight single-segment runs that lacks one, so that an absent
 /// id costs one probe instead of eight. The filter exists only in memory and is dropped with the runs.
 /// Returns whether there was such a group. Runs of time-ordered ids get no filter, since it would never be
 /// probed.
-pub(crate) fn share_filter(runs: &[Arc<Run>]) -> Result<bool, JournalError> {
-    let needs_filter = |group: &&[Arc<Run>]| {
-        group.iter().any(|run| run.length() == 1 && run.shared_filter().is_none())
-            && group.first().zip(group.last()).is_some_and(|(first, last)| first.overlaps(last))
+pub(crate) fn share_filter(runs: &[Arc<JournalIndexRun>]) -> Result<bool, JournalError> {
+    let needs_filter = |group: &&[Arc<JournalIndexRun>]| {
+        group.iter().any(|run| run.segment_count() == 1 && run.shared_filter().is_none())
+            && group.first().zip(group.last()).is_some_and(|(first, last)| first.has_overlapping_ids(last))
     };
     let Some(group) = merge_groups(runs).find(needs_filter) else { return Ok(false) };
-    let mut filter = Filter::for_keys(group.iter().map(|run| run.entries()).sum());
+    let mut filter = RunBloomFilter::sized_for_keys(group.iter().map(|run| run.entry_count()).sum());
     for run in group {
         for number in 0..run.block_count() {
-            let block = run.block(number)?;
+            let block = run.read_block(number)?;
             (0..block.count()).for_each(|row| filter.insert(block.entry(row).0));
         }
     }
@@ -42,25 +45,25 @@ pub(crate) fn share_filter(runs: &[Arc<Run>]) -> Result<bool, JournalError> {
 
 /// Iterates over the mergeable groups in segment order: eight adjacent runs of equal length that start at a
 /// multiple of their combined length.
-fn merge_groups(runs: &[Arc<Run>]) -> impl Iterator<Item = &[Arc<Run>]> {
-    runs.windows(crate::segment::wide(FAN_IN)).filter(|window| {
-        let length = window[0].length();
-        let first = *window[0].segments().start();
-        let are_adjacent = window
-            .windows(2)
-            .all(|pair| u64::from(*pair[0].segments().end()) + 1 == u64::from(*pair[1].segments().start()));
-        let merged_length = u64::from(length) * u64::from(FAN_IN);
+fn merge_groups(runs: &[Arc<JournalIndexRun>]) -> impl Iterator<Item = &[Arc<JournalIndexRun>]> {
+    runs.windows(crate::segment::u32_to_usize(MERGE_FAN_IN)).filter(|window| {
+        let length = window[0].segment_count();
+        let first = *window[0].segment_range().start();
+        let are_adjacent = window.windows(2).all(|pair| {
+            u64::from(*pair[0].segment_range().end()) + 1 == u64::from(*pair[1].segment_range().start())
+        });
+        let merged_length = u64::from(length) * u64::from(MERGE_FAN_IN);
         are_adjacent
-            && window.iter().all(|run| run.length() == length)
+            && window.iter().all(|run| run.segment_count() == length)
             && u64::from(first) % merged_length == 0
     })
 }
 
 /// A sequential, block-by-block reader of one run.
-struct Reader<'a> {
-    run: &'a Run,
+struct RunReader<'a> {
+    run: &'a JournalIndexRun,
     /// The entries of the current block, with record numbers relative to the start of the merged run.
-    entries: Vec<Entry>,
+    entries: Vec<RunEntry>,
     row: usize,
     next_block: u32,
     /// The offset of this run's first record within the merged run.
@@ -69,18 +72,19 @@ struct Reader<'a> {
     end: u64,
 }
 
-impl<'a> Reader<'a> {
-    fn open(run: &'a Run, first: u32) -> Result<Self, JournalError> {
-        let records = |segments: u32| u64::from(segments) * u64::from(crate::segment::narrow(CHUNK_RECORDS));
-        let base = records(run.segments().start() - first);
-        let end = base + records(run.length());
+impl<'a> RunReader<'a> {
+    fn open(run: &'a JournalIndexRun, first: u32) -> Result<Self, JournalError> {
+        let records =
+            |segments: u32| u64::from(segments) * u64::from(crate::segment::usize_to_u32(CHUNK_RECORDS));
+        let base = records(run.segment_range().start() - first);
+        let end = base + records(run.segment_count());
         let mut reader = Self { run, entries: Vec::new(), row: 0, next_block: 0, base, end };
         reader.read_block()?;
         Ok(reader)
     }
 
     /// Returns the smallest remaining entry, or `None` at the end.
-    fn head(&self) -> Option<Entry> {
+    fn peek_entry(&self) -> Option<RunEntry> {
         self.entries.get(self.row).copied()
     }
 
@@ -96,7 +100,7 @@ impl<'a> Reader<'a> {
         self.entries.clear();
         self.row = 0;
         while self.entries.is_empty() && self.next_block < self.run.block_count() {
-            self.run.block(self.next_block)?.read_all(self.base, &mut self.entries);
+            self.run.read_block(self.next_block)?.append_entries_to(self.base, &mut self.entries);
             self.next_block += 1;
         }
         let is_out_of_order = self.entries.first().is_some_and(|first| Some(*first) < previous);
@@ -111,7 +115,7 @@ impl<'a> Reader<'a> {
 /// Returns the index of the smallest of the readers' next entries. Fingerprints are uniform, so a branch on them
 /// would be mispredicted.
 #[inline]
-fn lowest(heads: &[Entry]) -> usize {
+fn index_of_smallest(heads: &[RunEntry]) -> usize {
     let (mut lowest, mut lowest_index) = (u64::MAX, 0);
     // Record numbers ascend from run to run, so the first of equal fingerprints is the smallest entry.
     for (index, (fingerprint, _)) in heads.iter().enumerate() {
@@ -123,21 +127,21 @@ fn lowest(heads: &[Entry]) -> usize {
 
 /// Merges adjacent runs, given in order, and passes the bytes of the result to `write`.
 pub(crate) fn merge(
-    runs: &[Arc<Run>],
+    runs: &[Arc<JournalIndexRun>],
     write: impl FnMut(&[u8]) -> Result<(), JournalError>,
 ) -> Result<(), JournalError> {
-    let Some(outline) = RunMetadata::of(runs) else { return Ok(()) };
+    let Some(outline) = RunMetadata::for_merged_runs(runs) else { return Ok(()) };
     let first = *outline.segments.start();
     let mut writer = RunWriter::new(outline, write);
     let mut readers =
-        runs.iter().map(|run| Reader::open(run, first)).collect::<Result<Vec<_>, JournalError>>()?;
-    readers.retain(|reader| reader.head().is_some());
-    let mut heads: Vec<Entry> = readers.iter().filter_map(Reader::head).collect();
+        runs.iter().map(|run| RunReader::open(run, first)).collect::<Result<Vec<_>, JournalError>>()?;
+    readers.retain(|reader| reader.peek_entry().is_some());
+    let mut heads: Vec<RunEntry> = readers.iter().filter_map(RunReader::peek_entry).collect();
     while !heads.is_empty() {
-        let index = lowest(&heads);
-        writer.add(heads[index])?;
+        let index = index_of_smallest(&heads);
+        writer.add_entry(heads[index])?;
         readers[index].advance()?;
-        if let Some(head) = readers[index].head() {
+        if let Some(head) = readers[index].peek_entry() {
             heads[index] = head;
         } else {
             readers.remove(index);

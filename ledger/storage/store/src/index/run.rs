@@ -10,14 +10,14 @@
 //!
 //! As in a segment, every section has a crc32c over its position and bytes.
 
-use super::filter::{Filter, LINE_BYTES};
-use super::key::{FINGERPRINT_BITS, Key, KeyKind};
-use super::spans::{IdSpans, Spans};
+use super::filter::{LINE_BYTES, RunBloomFilter};
+use super::key::{FINGERPRINT_BITS, IndexKey, KeyKind};
+use super::spans::{IdSpans, IdSpansByRole};
 use crate::disk::File;
 use crate::hash_sort::sort_hashes;
 use crate::segment::{
-    Columns, Cursor, JournalError, Malformed, Section, SectionFile, encode_columns, first_record, narrow,
-    put_varint, seal, wide,
+    ByteCursor, FileSection, JournalError, MalformedError, SectionColumns, SectionReadContext,
+    encode_columns, first_record, put_varint, seal, u32_to_usize, usize_to_u32,
 };
 use fen_book::{CHUNK_RECORDS, RecordNumber, TransferId};
 use std::ops::{Range, RangeInclusive};
@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The format version that this release writes in the header, and the newest that it reads.
-const FORMAT: u32 = 2;
+const FORMAT_VERSION: u32 = 2;
 /// The oldest format whose readers understand these files. It is in the trailer, where readers check it. Format 2
 /// only appends the spans by class to the directory, so a node can still be rolled back.
 const READER_FORMAT_MIN: u32 = 1;
@@ -50,25 +50,25 @@ pub(crate) fn parse_run_name(name: &str) -> Option<RangeInclusive<u32>> {
 }
 
 /// An entry: a fingerprint and a record number relative to the run's first record.
-pub(crate) type Entry = (u64, u64);
+pub(crate) type RunEntry = (u64, u64);
 
 /// The metadata of a run that is known before its entries are written.
 #[derive(Clone, Debug)]
 pub(crate) struct RunMetadata {
     pub(crate) segments: RangeInclusive<u32>,
     pub(crate) entries: u64,
-    pub(crate) spans: Spans,
+    pub(crate) spans: IdSpansByRole,
 }
 
 impl RunMetadata {
     /// Returns the metadata for the merge of several adjacent runs.
-    pub(crate) fn of(runs: &[Arc<Run>]) -> Option<Self> {
+    pub(crate) fn for_merged_runs(runs: &[Arc<JournalIndexRun>]) -> Option<Self> {
         let (first, last) = (runs.first()?, runs.last()?);
-        let segments = *first.segments().start()..=*last.segments().end();
-        let mut metadata = Self { segments, entries: 0, spans: Spans::default() };
+        let segments = *first.segment_range().start()..=*last.segment_range().end();
+        let mut metadata = Self { segments, entries: 0, spans: IdSpansByRole::default() };
         for run in runs {
             metadata.entries += run.metadata.entries;
-            metadata.spans.join(&run.metadata.spans);
+            metadata.spans.merge_from(&run.metadata.spans);
         }
         Some(metadata)
     }
@@ -81,19 +81,19 @@ pub(crate) struct RunWriter<W> {
     write: W,
     buffer: Vec<u8>,
     written: u64,
-    pending_entries: Vec<Entry>,
+    pending_entries: Vec<RunEntry>,
     first_fingerprints: Vec<u64>,
     block_ends: Vec<u64>,
-    filter: Filter,
+    filter: RunBloomFilter,
 }
 
 impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     pub(crate) fn new(metadata: RunMetadata, write: W) -> Self {
         let first = *metadata.segments.start();
-        let filter = Filter::for_keys(metadata.entries);
+        let filter = RunBloomFilter::sized_for_keys(metadata.entries);
         let mut buffer = Vec::with_capacity(2 * WRITE_BYTES);
         buffer.extend_from_slice(&MAGIC);
-        buffer.extend_from_slice(&FORMAT.to_le_bytes());
+        buffer.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
         buffer.extend_from_slice(&first.to_le_bytes());
         let pending_entries = Vec::with_capacity(BLOCK_ENTRIES);
         Self {
@@ -108,23 +108,23 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         }
     }
 
-    fn first(&self) -> u32 {
+    fn first_segment(&self) -> u32 {
         *self.metadata.segments.start()
     }
 
-    fn end(&self) -> u64 {
-        self.written + u64::from(narrow(self.buffer.len()))
+    fn end_offset(&self) -> u64 {
+        self.written + u64::from(usize_to_u32(self.buffer.len()))
     }
 
     fn flush(&mut self) -> Result<(), E> {
         (self.write)(&self.buffer)?;
-        self.written = self.end();
+        self.written = self.end_offset();
         self.buffer.clear();
         Ok(())
     }
 
     /// Adds the next entry, which must not be smaller than the previous one.
-    pub(crate) fn add(&mut self, entry: Entry) -> Result<(), E> {
+    pub(crate) fn add_entry(&mut self, entry: RunEntry) -> Result<(), E> {
         self.filter.insert(entry.0);
         self.pending_entries.push(entry);
         if self.pending_entries.len() == BLOCK_ENTRIES { self.write_block() } else { Ok(()) }
@@ -139,8 +139,13 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         self.pending_entries.clear();
         let start = self.buffer.len();
         encode_columns(&[&fingerprints[..], &numbers[..]], &mut self.buffer);
-        seal(Section::Block(narrow(self.block_ends.len())), self.first(), start, &mut self.buffer);
-        self.block_ends.push(self.end());
+        seal(
+            FileSection::Block(usize_to_u32(self.block_ends.len())),
+            self.first_segment(),
+            start,
+            &mut self.buffer,
+        );
+        self.block_ends.push(self.end_offset());
         if self.buffer.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
     }
 
@@ -148,9 +153,9 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     pub(crate) fn finish(mut self) -> Result<(), E> {
         self.write_block()?;
         self.flush()?;
-        let first = self.first();
+        let first = self.first_segment();
         self.buffer.extend_from_slice(self.filter.bytes());
-        seal(Section::Filter, first, 0, &mut self.buffer);
+        seal(FileSection::Filter, first, 0, &mut self.buffer);
         self.flush()?;
         let start = self.written;
         put_varint(u128::from(*self.metadata.segments.end()), &mut self.buffer);
@@ -162,8 +167,8 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
         self.metadata.spans.encode_classes(&mut self.buffer);
-        seal(Section::Directory, first, 0, &mut self.buffer);
-        let length = u64::from(narrow(self.buffer.len()));
+        seal(FileSection::Directory, first, 0, &mut self.buffer);
+        let length = u64::from(usize_to_u32(self.buffer.len()));
         let begin = self.buffer.len();
         self.buffer.extend_from_slice(&start.to_le_bytes());
         self.buffer.extend_from_slice(&length.to_le_bytes());
@@ -181,21 +186,22 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
 pub(crate) struct SegmentEntries {
     segment: u32,
     entries: Vec<u64>,
-    spans: Spans,
+    spans: IdSpansByRole,
 }
 
 impl SegmentEntries {
-    pub(crate) fn of(segment: u32) -> Self {
-        Self { segment, entries: Vec::with_capacity(CHUNK_RECORDS), spans: Spans::default() }
+    pub(crate) fn for_segment(segment: u32) -> Self {
+        Self { segment, entries: Vec::with_capacity(CHUNK_RECORDS), spans: IdSpansByRole::default() }
     }
 
     /// Adds the keys of the record at a position.
     #[inline]
-    pub(crate) fn add(&mut self, position: u32, id: TransferId, pending_id: TransferId) {
+    pub(crate) fn add_record_keys(&mut self, position: u32, id: TransferId, pending_id: TransferId) {
         for (kind, id) in [(KeyKind::Id, id), (KeyKind::PendingId, pending_id)] {
             if !id.is_zero() {
                 self.spans.add(kind, id);
-                self.entries.push(Key::new(kind, id).fingerprint() << POSITION_BITS | u64::from(position));
+                self.entries
+                    .push(IndexKey::new(kind, id).fingerprint() << POSITION_BITS | u64::from(position));
             }
         }
     }
@@ -203,7 +209,7 @@ impl SegmentEntries {
     /// Encodes the run.
     pub(crate) fn encode(mut self) -> Vec<u8> {
         sort_hashes(&mut self.entries);
-        let entries = u64::from(narrow(self.entries.len()));
+        let entries = u64::from(usize_to_u32(self.entries.len()));
         let metadata = RunMetadata { segments: self.segment..=self.segment, entries, spans: self.spans };
         let mut bytes = Vec::with_capacity(size_of_val(&*self.entries));
         let mut writer = RunWriter::new(metadata, |chunk: &[u8]| {
@@ -211,7 +217,7 @@ impl SegmentEntries {
             Ok::<(), std::convert::Infallible>(())
         });
         for entry in self.entries {
-            let Ok(()) = writer.add((entry >> POSITION_BITS, entry & ((1 << POSITION_BITS) - 1)));
+            let Ok(()) = writer.add_entry((entry >> POSITION_BITS, entry & ((1 << POSITION_BITS) - 1)));
         }
         let Ok(()) = writer.finish();
         bytes
@@ -224,7 +230,7 @@ const POSITION_BITS: u32 = u64::BITS - FINGERPRINT_BITS;
 const _: () = assert!(CHUNK_RECORDS <= 1 << POSITION_BITS, "a position in a chunk fits below a fingerprint");
 
 /// An open run. Its directory is in memory, its filter is loaded on demand, and its entries stay on disk.
-pub(crate) struct Run {
+pub(crate) struct JournalIndexRun {
     file: Arc<dyn File>,
     path: PathBuf,
     metadata: RunMetadata,
@@ -232,40 +238,40 @@ pub(crate) struct Run {
     pub(super) block_ends: Vec<u64>,
     /// The byte range of the filter: a whole number of lines plus a checksum.
     pub(super) filter_range: Range<u64>,
-    filter: Mutex<Option<Arc<Filter>>>,
-    shared: OnceLock<Arc<Filter>>,
+    filter: Mutex<Option<Arc<RunBloomFilter>>>,
+    shared: OnceLock<Arc<RunBloomFilter>>,
 }
 
-impl std::fmt::Debug for Run {
+impl std::fmt::Debug for JournalIndexRun {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Run").field("path", &self.path).finish_non_exhaustive()
     }
 }
 
-impl Run {
+impl JournalIndexRun {
     /// Returns the number of the first record that the run covers.
-    pub(crate) fn first(&self) -> RecordNumber {
+    pub(crate) fn first_record_number(&self) -> RecordNumber {
         RecordNumber::new(u64::from(*self.metadata.segments.start()) * CHUNK_RECORDS as u64)
     }
 
     /// Opens a run, reading and validating its trailer and directory.
     pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
-        let size = file.size().map_err(|source| JournalError::disk(path, "reading its size", source))?;
-        let source = SectionFile { file: &*file, path, number: 0 };
+        let size = file.size().map_err(|source| JournalError::from_io(path, "reading its size", source))?;
+        let source = SectionReadContext { file: &*file, path, number: 0 };
         let (range, first) = read_trailer(&source, size)?;
-        let source = SectionFile { number: first, ..source };
-        let body = source.read(Section::Directory, &range)?;
-        let mut cursor = Cursor::new(body.bytes(), body.end());
+        let source = SectionReadContext { number: first, ..source };
+        let body = source.read(FileSection::Directory, &range)?;
+        let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
         let (metadata, block_ends, first_fingerprints) = parse_directory(&mut cursor, body.bytes(), first)
-            .map_err(|malformed| source.malformed(Section::Directory, range.start, malformed))?;
+            .map_err(|malformed| source.malformed_error(FileSection::Directory, range.start, malformed))?;
         let blocks_end = block_ends.last().copied().unwrap_or(HEADER_BYTES);
         let in_order = block_ends.is_sorted_by(|a, b| a < b)
             && block_ends.first().is_none_or(|end| *end > HEADER_BYTES)
             && first_fingerprints.is_sorted()
             && range.start.checked_sub(blocks_end).is_some_and(|length| length > 4 && length % 64 == 4);
         if !in_order {
-            return Err(source.corrupt(
-                Section::Directory,
+            return Err(source.corruption_error(
+                FileSection::Directory,
                 range.start,
                 "its sections are not contiguous and in order",
             ));
@@ -284,12 +290,12 @@ impl Run {
     }
 
     /// Returns the segments that the run covers.
-    pub(crate) fn segments(&self) -> &RangeInclusive<u32> {
+    pub(crate) fn segment_range(&self) -> &RangeInclusive<u32> {
         &self.metadata.segments
     }
 
     /// Returns the number of segments that the run covers.
-    pub(crate) fn length(&self) -> u32 {
+    pub(crate) fn segment_count(&self) -> u32 {
         self.metadata.segments.end() - self.metadata.segments.start() + 1
     }
 
@@ -299,38 +305,38 @@ impl Run {
     }
 
     /// Returns the number of entries.
-    pub(crate) fn entries(&self) -> u64 {
+    pub(crate) fn entry_count(&self) -> u64 {
         self.metadata.entries
     }
 
     pub(crate) fn block_count(&self) -> u32 {
-        narrow(self.block_ends.len())
+        usize_to_u32(self.block_ends.len())
     }
 
     /// Returns whether the run may contain, in this role, an id within these ranges.
-    pub(crate) fn intersects(&self, kind: KeyKind, ids: &IdSpans) -> bool {
-        self.metadata.spans.of_role(kind).intersects(ids)
+    pub(crate) fn may_contain_ids(&self, kind: KeyKind, ids: &IdSpans) -> bool {
+        self.metadata.spans.for_role(kind).intersects(ids)
     }
 
     /// Returns whether the id ranges of the two runs overlap in either role.
-    pub(super) fn overlaps(&self, other: &Self) -> bool {
+    pub(super) fn has_overlapping_ids(&self, other: &Self) -> bool {
         self.metadata.spans.intersects(&other.metadata.spans)
     }
 
     /// Reads and verifies all blocks and the filter.
     pub(crate) fn verify(&self) -> Result<(), JournalError> {
-        (0..self.block_count()).try_for_each(|number| self.block(number).map(drop))?;
+        (0..self.block_count()).try_for_each(|number| self.read_block(number).map(drop))?;
         self.read_filter().map(drop)
     }
 
     /// Returns whether the key is within the run's id range for its role.
     #[inline]
-    pub(crate) fn may_contain(&self, key: Key) -> bool {
-        self.metadata.spans.of_role(key.kind()).contains(key.id())
+    pub(crate) fn may_contain(&self, key: IndexKey) -> bool {
+        self.metadata.spans.for_role(key.kind()).contains(key.id())
     }
 
-    fn source(&self) -> SectionFile<'_> {
-        SectionFile { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
+    fn section_file(&self) -> SectionReadContext<'_> {
+        SectionReadContext { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
     }
 
     /// Returns the size of the filter in bytes.
@@ -338,15 +344,15 @@ impl Run {
         self.filter_range.end - self.filter_range.start - 4
     }
 
-    fn read_filter(&self) -> Result<Filter, JournalError> {
+    fn read_filter(&self) -> Result<RunBloomFilter, JournalError> {
         let bytes = usize::try_from(self.filter_bytes()).unwrap_or(0);
-        let source = self.source();
-        let read = |out: &mut [u8]| source.read_into(Section::Filter, self.filter_range.start, out);
-        Filter::filled(bytes / LINE_BYTES * LINE_BYTES, read)
+        let source = self.section_file();
+        let read = |out: &mut [u8]| source.read_into(FileSection::Filter, self.filter_range.start, out);
+        RunBloomFilter::read_with(bytes / LINE_BYTES * LINE_BYTES, read)
     }
 
     /// Returns the filter, loading it unless it is in memory.
-    pub(super) fn filter(&self) -> Result<Arc<Filter>, JournalError> {
+    pub(super) fn load_filter(&self) -> Result<Arc<RunBloomFilter>, JournalError> {
         let mut cached = self.filter.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(filter) = &*cached {
             return Ok(Arc::clone(filter));
@@ -360,45 +366,46 @@ impl Run {
     }
 
     /// Returns the filter shared with adjacent runs, if any. A key that fails it is in none of them.
-    pub(crate) fn shared_filter(&self) -> Option<&Arc<Filter>> {
+    pub(crate) fn shared_filter(&self) -> Option<&Arc<RunBloomFilter>> {
         self.shared.get()
     }
 
     /// Sets a filter that covers this run and its neighbours. Has no effect if one is already set.
-    pub(super) fn set_shared_filter(&self, filter: &Arc<Filter>) {
+    pub(super) fn set_shared_filter(&self, filter: &Arc<RunBloomFilter>) {
         let _already_set = self.shared.set(Arc::clone(filter));
     }
 
     /// Reads a block of entries.
-    pub(crate) fn block(&self, number: u32) -> Result<RunBlock, JournalError> {
-        let section = Section::Block(number);
-        let index = wide(number);
+    pub(crate) fn read_block(&self, number: u32) -> Result<RunBlock, JournalError> {
+        let section = FileSection::Block(number);
+        let index = u32_to_usize(number);
         let start = index.checked_sub(1).map_or(HEADER_BYTES, |before| self.block_ends[before]);
         let range = start..self.block_ends[index];
-        let source = self.source();
+        let source = self.section_file();
         let body = source.read(section, &range)?;
         let capacity = self.block_ends.len() * BLOCK_ENTRIES;
         let entries = usize::try_from(self.metadata.entries).unwrap_or(capacity);
         let count = entries.saturating_sub(index * BLOCK_ENTRIES).min(BLOCK_ENTRIES);
-        let columns = Columns::parse(&mut Cursor::new(body.bytes(), body.end()), count)
-            .map_err(|malformed| source.malformed(section, range.start, malformed))?;
+        let columns =
+            SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), count)
+                .map_err(|malformed| source.malformed_error(section, range.start, malformed))?;
         Ok(RunBlock { body, columns, count })
     }
 
     /// Returns the error for a file whose segments do not match its name.
     pub(crate) fn name_mismatch_error(&self) -> JournalError {
-        self.source().corrupt(Section::Frame, 0, "its segments do not match its name")
+        self.section_file().corruption_error(FileSection::Frame, 0, "its segments do not match its name")
     }
 
     /// Returns the error for a block whose entries are not sorted.
     pub(crate) fn out_of_order_error(&self, number: u32) -> JournalError {
-        self.source().corrupt(Section::Block(number), 0, "its entries are out of order")
+        self.section_file().corruption_error(FileSection::Block(number), 0, "its entries are out of order")
     }
 
     /// Calls the callback with every record number stored under the key's fingerprint.
-    pub(crate) fn candidates(
+    pub(crate) fn for_each_candidate(
         &self,
-        key: Key,
+        key: IndexKey,
         mut on_candidate: impl FnMut(RecordNumber),
     ) -> Result<(), JournalError> {
         let target = key.fingerprint();
@@ -410,7 +417,7 @@ impl Run {
             if self.first_fingerprints[index] > target {
                 break;
             }
-            let block = self.block(narrow(index))?;
+            let block = self.read_block(usize_to_u32(index))?;
             for row in block.lower_bound(target)..block.count {
                 let (fingerprint, number) = block.entry(row);
                 if fingerprint != target {
@@ -426,7 +433,7 @@ impl Run {
 /// A block of entries read from disk.
 pub(crate) struct RunBlock {
     body: crate::segment::SectionBody,
-    columns: Columns<2>,
+    columns: SectionColumns<2>,
     count: usize,
 }
 
@@ -436,13 +443,13 @@ impl RunBlock {
     }
 
     #[inline]
-    pub(crate) fn entry(&self, row: usize) -> Entry {
+    pub(crate) fn entry(&self, row: usize) -> RunEntry {
         let bytes = self.body.bytes();
         (self.columns.get(bytes, 0, row), self.columns.get(bytes, 1, row))
     }
 
     /// Appends all entries, adding `base` to each record number.
-    pub(super) fn read_all(&self, base: u64, entries: &mut Vec<Entry>) {
+    pub(super) fn append_entries_to(&self, base: u64, entries: &mut Vec<RunEntry>) {
         let (mut fingerprints, mut numbers) = ([0; BLOCK_ENTRIES], [0; BLOCK_ENTRIES]);
         let (fingerprints, numbers) = (&mut fingerprints[..self.count], &mut numbers[..self.count]);
         self.columns.column(0).fill(self.body.bytes(), fingerprints);
@@ -467,63 +474,72 @@ impl RunBlock {
 }
 
 fn parse_directory(
-    cursor: &mut Cursor<'_>,
+    cursor: &mut ByteCursor<'_>,
     bytes: &[u8],
     first: u32,
-) -> Result<(RunMetadata, Vec<u64>, Vec<u64>), Malformed> {
-    let begin = cursor.malformed();
-    let last = u32::try_from(cursor.varint()?).map_err(|_| begin)?;
-    let entries = cursor.varint()?;
-    let overall = Spans::decode_overall(cursor)?;
+) -> Result<(RunMetadata, Vec<u64>, Vec<u64>), MalformedError> {
+    let begin = cursor.malformed_error();
+    let last = u32::try_from(cursor.read_varint()?).map_err(|_| begin)?;
+    let entries = cursor.read_varint()?;
+    let overall = IdSpansByRole::decode_overall(cursor)?;
     // A record has at most two entries.
     let records = u64::from(last.checked_sub(first).ok_or(begin)?).saturating_add(1) << 16;
     if entries > 2 * records {
         return Err(begin);
     }
-    let blocks = usize::try_from(entries.div_ceil(u64::from(narrow(BLOCK_ENTRIES)))).map_err(|_| begin)?;
+    let blocks =
+        usize::try_from(entries.div_ceil(u64::from(usize_to_u32(BLOCK_ENTRIES)))).map_err(|_| begin)?;
     let (mut block_ends, mut first_fingerprints) = (Vec::new(), Vec::new());
     for group in (0..blocks).step_by(BLOCK_ENTRIES) {
         let rows = (blocks - group).min(BLOCK_ENTRIES);
-        let columns: Columns<2> = Columns::parse(cursor, rows)?;
+        let columns: SectionColumns<2> = SectionColumns::parse(cursor, rows)?;
         block_ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
         first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
-    let spans = if cursor.is_at_end() { overall } else { Spans::decode_classes(cursor)? };
+    let spans = if cursor.is_at_end() { overall } else { IdSpansByRole::decode_classes(cursor)? };
     Ok((RunMetadata { segments: first..=last, entries, spans }, block_ends, first_fingerprints))
 }
 
 /// Reads the trailer and returns the directory's byte range and the first segment.
-fn read_trailer(source_file: &SectionFile<'_>, size: u64) -> Result<(Range<u64>, u32), JournalError> {
-    let Some(offset) = size.checked_sub(u64::from(narrow(TRAILER_BYTES))) else {
-        return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for an index run"));
+fn read_trailer(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Range<u64>, u32), JournalError> {
+    let Some(offset) = size.checked_sub(u64::from(usize_to_u32(TRAILER_BYTES))) else {
+        return Err(source_file.corruption_error(
+            FileSection::Frame,
+            0,
+            "the file is too short for an index run",
+        ));
     };
     let mut bytes = [0; TRAILER_BYTES];
     source_file
         .file
         .read_at(&mut bytes, offset)
-        .map_err(|source| JournalError::disk(source_file.path, "reading the trailer", source))?;
+        .map_err(|source| JournalError::from_io(source_file.path, "reading the trailer", source))?;
     let number = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
     let word = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
     if bytes[32..] != MAGIC {
-        return Err(source_file.corrupt(
-            Section::Frame,
+        return Err(source_file.corruption_error(
+            FileSection::Frame,
             offset,
             "it does not end with the magic number of an index run",
         ));
     }
     if word(24) != crc32c::crc32c(&bytes[..24]) {
-        return Err(source_file.corrupt(Section::Frame, offset, "its checksum differs"));
+        return Err(source_file.corruption_error(FileSection::Frame, offset, "its checksum differs"));
     }
-    if word(20) > FORMAT {
+    if word(20) > FORMAT_VERSION {
         return Err(JournalError::UnsupportedFormat {
             file: source_file.path.to_path_buf(),
             found: word(20),
-            supported: FORMAT,
+            supported: FORMAT_VERSION,
         });
     }
     let (start, length) = (number(0), number(8));
     if start.checked_add(length) != Some(offset) {
-        return Err(source_file.corrupt(Section::Frame, offset, "its directory offset is invalid"));
+        return Err(source_file.corruption_error(
+            FileSection::Frame,
+            offset,
+            "its directory offset is invalid",
+        ));
     }
     Ok((start..offset, word(16)))
 }

@@ -8,32 +8,32 @@
 //! Earlier releases ignore the latter. For a run that they wrote, each class gets its part of the overall range.
 
 use super::key::KeyKind;
-use crate::segment::{Cursor, Malformed, Span, put_varint, wide};
+use crate::segment::{ByteCursor, MalformedError, ValueSpan, put_varint, u32_to_usize};
 use fen_book::TransferId;
 
 /// The number of bit lengths in a class.
 const CLASS_BITS: u32 = 8;
-const CLASSES: usize = 17;
+const ID_CLASS_COUNT: usize = 17;
 
-type IdSpan = Option<Span<TransferId>>;
+type IdSpan = Option<ValueSpan<TransferId>>;
 
 /// The ranges of a set of ids, by class.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct IdSpans([IdSpan; CLASSES]);
+pub(crate) struct IdSpans([IdSpan; ID_CLASS_COUNT]);
 
 #[inline]
-fn class_of(id: TransferId) -> usize {
-    wide((u128::BITS - id.get().leading_zeros()) / CLASS_BITS)
+fn id_class(id: TransferId) -> usize {
+    u32_to_usize((u128::BITS - id.get().leading_zeros()) / CLASS_BITS)
 }
 
 /// Returns the lowest id of a class, or `None` after the last class.
-fn first_of(class: u32) -> Option<u128> {
+fn first_id_of_class(class: u32) -> Option<u128> {
     (class * CLASS_BITS).checked_sub(1).map_or(Some(0), |bits| 1_u128.checked_shl(bits))
 }
 
 impl IdSpans {
     /// Returns the ranges of these ids, ignoring zero.
-    pub(crate) fn of(ids: &[TransferId]) -> Self {
+    pub(crate) fn from_ids(ids: &[TransferId]) -> Self {
         let mut spans = Self::default();
         ids.iter().filter(|id| !id.is_zero()).for_each(|id| spans.add(*id));
         spans
@@ -42,21 +42,22 @@ impl IdSpans {
     /// Returns ranges that contain every id of one range.
     fn covering_ranges(span: IdSpan) -> Self {
         let mut spans = Self::default();
-        let Some(Span { min, max }) = span else { return spans };
-        let bounds = (1..).map_while(first_of).flat_map(|first| [first - 1, first]).map(TransferId::new);
+        let Some(ValueSpan { min, max }) = span else { return spans };
+        let bounds =
+            (1..).map_while(first_id_of_class).flat_map(|first| [first - 1, first]).map(TransferId::new);
         bounds.filter(|id| (min..=max).contains(id)).chain([min, max]).for_each(|id| spans.add(id));
         spans
     }
 
     #[inline]
     pub(crate) fn add(&mut self, id: TransferId) {
-        let span = self.0[class_of(id)].get_or_insert(Span { min: id, max: id });
-        *span = Span { min: span.min.min(id), max: span.max.max(id) };
+        let span = self.0[id_class(id)].get_or_insert(ValueSpan { min: id, max: id });
+        *span = ValueSpan { min: span.min.min(id), max: span.max.max(id) };
     }
 
     #[inline]
     pub(crate) fn contains(&self, id: TransferId) -> bool {
-        self.0[class_of(id)].is_some_and(|span| span.min <= id && id <= span.max)
+        self.0[id_class(id)].is_some_and(|span| span.min <= id && id <= span.max)
     }
 
     /// Returns whether an id may be in both sets.
@@ -73,24 +74,24 @@ impl IdSpans {
 
 /// The id ranges of a run, by role.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Spans([IdSpans; 2]);
+pub(crate) struct IdSpansByRole([IdSpans; 2]);
 
-fn role(kind: KeyKind) -> usize {
+fn role_index(kind: KeyKind) -> usize {
     usize::from(kind == KeyKind::PendingId)
 }
 
-impl Spans {
+impl IdSpansByRole {
     #[inline]
-    pub(crate) fn of_role(&self, kind: KeyKind) -> &IdSpans {
-        &self.0[role(kind)]
+    pub(crate) fn for_role(&self, kind: KeyKind) -> &IdSpans {
+        &self.0[role_index(kind)]
     }
 
     #[inline]
     pub(crate) fn add(&mut self, kind: KeyKind, id: TransferId) {
-        self.0[role(kind)].add(id);
+        self.0[role_index(kind)].add(id);
     }
 
-    pub(crate) fn join(&mut self, other: &Self) {
+    pub(crate) fn merge_from(&mut self, other: &Self) {
         for (spans, other) in self.0.iter_mut().zip(&other.0) {
             other.bounds().for_each(|id| spans.add(id));
         }
@@ -111,12 +112,12 @@ impl Spans {
         }
     }
 
-    pub(crate) fn decode_overall(cursor: &mut Cursor<'_>) -> Result<Self, Malformed> {
+    pub(crate) fn decode_overall(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
         let mut all = Self::default();
         for spans in &mut all.0 {
-            if cursor.byte()? != 0 {
+            if cursor.read_byte()? != 0 {
                 let (min, max) = (cursor.wide_varint()?, cursor.wide_varint()?);
-                *spans = IdSpans::covering_ranges(Some(Span {
+                *spans = IdSpans::covering_ranges(Some(ValueSpan {
                     min: TransferId::new(min),
                     max: TransferId::new(max),
                 }));
@@ -132,10 +133,10 @@ impl Spans {
         }
     }
 
-    pub(crate) fn decode_classes(cursor: &mut Cursor<'_>) -> Result<Self, Malformed> {
+    pub(crate) fn decode_classes(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
         let mut all = Self::default();
         for spans in &mut all.0 {
-            for _ in 0..cursor.byte()? {
+            for _ in 0..cursor.read_byte()? {
                 spans.add(TransferId::new(cursor.wide_varint()?));
             }
         }
@@ -153,7 +154,7 @@ mod tests {
             (0..128).flat_map(|bit| [1_u128 << bit, u128::MAX >> bit]).map(TransferId::new).collect();
         for (min, max) in [(1, u128::MAX), (200, 1 << 90), (1 << 127, u128::MAX - 1), (7, 7)] {
             let (min, max) = (TransferId::new(min), TransferId::new(max));
-            let spans = IdSpans::covering_ranges(Some(Span { min, max }));
+            let spans = IdSpans::covering_ranges(Some(ValueSpan { min, max }));
             assert!(ids.iter().all(|id| spans.contains(*id) == (min..=max).contains(id)), "{min} to {max}");
         }
     }

@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::disk::{Disk, MemoryDisk};
-use crate::segment::testing::{Bank, Ids};
-use crate::segment::{Section, seal};
+use crate::segment::testing::{TestChunkGenerator, TransferIdOrder};
+use crate::segment::{FileSection, seal};
 use std::path::Path;
 
-const KEYS: u32 = 3_000;
+const KEYS_PER_SEGMENT: u32 = 3_000;
 
 /// Generates a unique id for a position in `segment`.
 fn id(segment: u32, position: u32) -> TransferId {
@@ -14,74 +14,79 @@ fn id(segment: u32, position: u32) -> TransferId {
     TransferId::new((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
 }
 
-fn write_run(disk: &MemoryDisk, name: &str, bytes: &[u8]) -> Arc<Run> {
+fn write_run(disk: &MemoryDisk, name: &str, bytes: &[u8]) -> Arc<JournalIndexRun> {
     let file = disk.create(Path::new(name)).unwrap();
     file.write_at(bytes, 0).unwrap();
-    Arc::new(Run::open(file, Path::new(name)).unwrap())
+    Arc::new(JournalIndexRun::open(file, Path::new(name)).unwrap())
 }
 
-fn encoded(segment: u32) -> Vec<u8> {
-    let mut entries = SegmentEntries::of(segment);
-    for position in 0..KEYS {
+fn encode_sample_run(segment: u32) -> Vec<u8> {
+    let mut entries = SegmentEntries::for_segment(segment);
+    for position in 0..KEYS_PER_SEGMENT {
         // Every third record resolves the pending transfer two positions earlier.
         let pending_id = if position % 3 == 2 { id(segment, position - 2) } else { TransferId::ZERO };
-        entries.add(position, id(segment, position), pending_id);
+        entries.add_record_keys(position, id(segment, position), pending_id);
     }
     entries.encode()
 }
 
-fn segment_run(disk: &MemoryDisk, segment: u32) -> Arc<Run> {
-    write_run(disk, &run_name(&(segment..=segment)), &encoded(segment))
+fn segment_run(disk: &MemoryDisk, segment: u32) -> Arc<JournalIndexRun> {
+    write_run(disk, &run_name(&(segment..=segment)), &encode_sample_run(segment))
 }
 
-fn merge_all(disk: &MemoryDisk, runs: &[Arc<Run>]) -> Arc<Run> {
+fn merge_into_one_run(disk: &MemoryDisk, runs: &[Arc<JournalIndexRun>]) -> Arc<JournalIndexRun> {
     let mut bytes = Vec::new();
     merge(runs, |part| {
         bytes.extend_from_slice(part);
         Ok(())
     })
     .unwrap();
-    write_run(disk, &format!("merged-{}", runs[0].segments().start()), &bytes)
+    write_run(disk, &format!("merged-{}", runs[0].segment_range().start()), &bytes)
 }
 
-fn find(runs: &[Arc<Run>], kind: KeyKind, ids: &[TransferId]) -> Vec<(usize, u64)> {
+fn find_candidates(runs: &[Arc<JournalIndexRun>], kind: KeyKind, ids: &[TransferId]) -> Vec<(usize, u64)> {
     let mut found = Vec::new();
-    candidates(runs, kind, ids, RecordNumber::MAX, |index, number| found.push((index, number.get())))
+    for_each_candidate(runs, kind, ids, RecordNumber::MAX, |index, number| found.push((index, number.get())))
         .unwrap();
     found.sort_unstable();
     found
 }
 
-fn check(runs: &[Arc<Run>], segments: std::ops::Range<u32>) {
+fn assert_keys_are_found(runs: &[Arc<JournalIndexRun>], segments: std::ops::Range<u32>) {
     for segment in segments {
         let first = u64::from(segment) << 16;
-        let ids: Vec<TransferId> = (0..KEYS).map(|position| id(segment, position)).collect();
-        let all: Vec<(usize, u64)> =
-            (0..KEYS).map(|at| (crate::segment::wide(at), first + u64::from(at))).collect();
-        assert_eq!(find(runs, KeyKind::Id, &ids), all);
-        let resolved: Vec<(usize, u64)> =
-            (0..KEYS).step_by(3).map(|at| (crate::segment::wide(at), first + u64::from(at) + 2)).collect();
-        assert_eq!(find(runs, KeyKind::PendingId, &ids), resolved);
+        let ids: Vec<TransferId> = (0..KEYS_PER_SEGMENT).map(|position| id(segment, position)).collect();
+        let all: Vec<(usize, u64)> = (0..KEYS_PER_SEGMENT)
+            .map(|at| (crate::segment::u32_to_usize(at), first + u64::from(at)))
+            .collect();
+        assert_eq!(find_candidates(runs, KeyKind::Id, &ids), all);
+        let resolved: Vec<(usize, u64)> = (0..KEYS_PER_SEGMENT)
+            .step_by(3)
+            .map(|at| (crate::segment::u32_to_usize(at), first + u64::from(at) + 2))
+            .collect();
+        assert_eq!(find_candidates(runs, KeyKind::PendingId, &ids), resolved);
     }
-    let absent: Vec<TransferId> = (0..KEYS).map(|position| id(77, position)).collect();
-    assert!(find(runs, KeyKind::Id, &absent).len() < 3);
+    let absent: Vec<TransferId> = (0..KEYS_PER_SEGMENT).map(|position| id(77, position)).collect();
+    assert!(find_candidates(runs, KeyKind::Id, &absent).len() < 3);
 }
 
 #[test]
 fn merged_run_matches_its_inputs() {
     let disk = MemoryDisk::new();
-    let mut runs: Vec<Arc<Run>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
-    check(&runs, 0..17);
+    let mut runs: Vec<Arc<JournalIndexRun>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
+    assert_keys_are_found(&runs, 0..17);
     for first in [0usize, 8] {
         let due = next_merge_group(&runs, u32::MAX).unwrap();
-        assert_eq!(*due[0].segments(), u32::try_from(first).unwrap()..=u32::try_from(first).unwrap());
-        let merged = merge_all(&disk, due);
-        runs.retain(|run| run.length() > 1 || !merged.segments().contains(run.segments().start()));
+        assert_eq!(*due[0].segment_range(), u32::try_from(first).unwrap()..=u32::try_from(first).unwrap());
+        let merged = merge_into_one_run(&disk, due);
+        runs.retain(|run| {
+            run.segment_count() > 1 || !merged.segment_range().contains(run.segment_range().start())
+        });
         runs.insert(first / 8, merged);
     }
-    assert_eq!(runs.iter().map(|run| run.length()).collect::<Vec<_>>(), [8, 8, 1]);
+    assert_eq!(runs.iter().map(|run| run.segment_count()).collect::<Vec<_>>(), [8, 8, 1]);
     assert!(next_merge_group(&runs, u32::MAX).is_none());
-    check(&runs, 0..17);
+    assert_keys_are_found(&runs, 0..17);
     for run in &runs {
         run.verify().unwrap();
     }
@@ -90,30 +95,30 @@ fn merged_run_matches_its_inputs() {
 #[test]
 fn shared_filter_does_not_change_results() {
     let disk = MemoryDisk::new();
-    let runs: Vec<Arc<Run>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
+    let runs: Vec<Arc<JournalIndexRun>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
     for sharing in [8, 16] {
         assert!(share_filter(&runs).unwrap());
         assert_eq!(runs.iter().filter(|run| run.shared_filter().is_some()).count(), sharing);
-        check(&runs, 0..17);
+        assert_keys_are_found(&runs, 0..17);
     }
     assert!(!share_filter(&runs).unwrap());
     // One run was rebuilt. It gets a new filter, and the others keep theirs.
     let mut repaired = runs.clone();
     repaired[3] = segment_run(&MemoryDisk::new(), 3);
-    check(&repaired, 0..17);
+    assert_keys_are_found(&repaired, 0..17);
     assert!(share_filter(&repaired).unwrap());
     assert!(!share_filter(&repaired).unwrap());
-    check(&repaired, 0..17);
+    assert_keys_are_found(&repaired, 0..17);
 }
 
 #[test]
 fn runs_beyond_the_filter_budget_give_the_same_candidates() {
     let disk = MemoryDisk::new();
-    let runs: Vec<Arc<Run>> = (0..3).map(|segment| segment_run(&disk, segment)).collect();
+    let runs: Vec<Arc<JournalIndexRun>> = (0..3).map(|segment| segment_run(&disk, segment)).collect();
     let ids: Vec<TransferId> = (0..4).flat_map(|segment| (0..50).map(move |at| id(segment, at))).collect();
-    let expected = find(&runs, KeyKind::Id, &ids);
+    let expected = find_candidates(&runs, KeyKind::Id, &ids);
     assert_eq!(expected.len(), 150);
-    let filters: Vec<_> = runs.iter().map(|run| Arc::downgrade(&run.filter().unwrap())).collect();
+    let filters: Vec<_> = runs.iter().map(|run| Arc::downgrade(&run.load_filter().unwrap())).collect();
     let mut found = Vec::new();
     let collect = |index, number: RecordNumber| found.push((index, number.get()));
     candidates_within(runs[2].filter_bytes(), &runs, KeyKind::Id, &ids, RecordNumber::MAX, collect).unwrap();
@@ -125,19 +130,24 @@ fn runs_beyond_the_filter_budget_give_the_same_candidates() {
 #[test]
 fn posting_by_the_bank_does_not_make_a_run_relevant_to_later_ids() {
     let (disk, bank) = (MemoryDisk::new(), u128::MAX << 64);
-    let runs: Vec<Arc<Run>> = (0..8_u32)
+    let runs: Vec<Arc<JournalIndexRun>> = (0..8_u32)
         .map(|segment| {
-            let (mut entries, number) = (SegmentEntries::of(segment), u128::from(segment));
-            entries.add(0, TransferId::new(1_000 + number), TransferId::ZERO);
-            entries.add(1, TransferId::new(bank + number), TransferId::ZERO);
+            let (mut entries, number) = (SegmentEntries::for_segment(segment), u128::from(segment));
+            entries.add_record_keys(0, TransferId::new(1_000 + number), TransferId::ZERO);
+            entries.add_record_keys(1, TransferId::new(bank + number), TransferId::ZERO);
             write_run(&disk, &run_name(&(segment..=segment)), &entries.encode())
         })
         .collect();
-    let runs = [merge_all(&disk, &runs)];
-    let calls = disk.calls();
-    assert!(find(&runs, KeyKind::Id, &[1_008, 1 << 100, bank + 8].map(TransferId::new)).is_empty());
-    assert_eq!(disk.calls(), calls, "neither the filter nor a block is read");
-    assert_eq!(find(&runs, KeyKind::Id, &[1_007, bank].map(TransferId::new)), [(0, 7 << 16), (1, 1)]);
+    let runs = [merge_into_one_run(&disk, &runs)];
+    let calls = disk.call_count();
+    assert!(
+        find_candidates(&runs, KeyKind::Id, &[1_008, 1 << 100, bank + 8].map(TransferId::new)).is_empty()
+    );
+    assert_eq!(disk.call_count(), calls, "neither the filter nor a block is read");
+    assert_eq!(
+        find_candidates(&runs, KeyKind::Id, &[1_007, bank].map(TransferId::new)),
+        [(0, 7 << 16), (1, 1)]
+    );
 }
 
 #[test]
@@ -151,10 +161,11 @@ fn run_names_encode_the_segment_range() {
 #[test]
 fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
     let disk = MemoryDisk::new();
-    let mut entries = SegmentEntries::of(4);
-    (0..KEYS).for_each(|position| entries.add(position, id(4, position), TransferId::ZERO));
+    let mut entries = SegmentEntries::for_segment(4);
+    (0..KEYS_PER_SEGMENT)
+        .for_each(|position| entries.add_record_keys(position, id(4, position), TransferId::ZERO));
     let good = entries.encode();
-    let ids: Vec<TransferId> = (0..KEYS).map(|position| id(4, position)).collect();
+    let ids: Vec<TransferId> = (0..KEYS_PER_SEGMENT).map(|position| id(4, position)).collect();
     let mut sections = Vec::new();
     for round in 0..200usize {
         let bit = round * 7_919 * 31 % (8 * good.len());
@@ -163,7 +174,7 @@ fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
         let name = format!("{round}.run");
         let file = disk.create(Path::new(&name)).unwrap();
         file.write_at(&bytes, 0).unwrap();
-        let run = match Run::open(file, Path::new(&name)) {
+        let run = match JournalIndexRun::open(file, Path::new(&name)) {
             Ok(run) => Arc::new(run),
             Err(JournalError::Corrupt { section, .. }) => {
                 sections.push(section);
@@ -172,50 +183,50 @@ fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
             Err(other) => panic!("{other}"),
         };
         let mut found = 0;
-        match candidates(&[run], KeyKind::Id, &ids, RecordNumber::MAX, |_, _| found += 1) {
-            Ok(()) => assert_eq!(found, KEYS, "the flipped bit is in the header or in padding"),
+        match for_each_candidate(&[run], KeyKind::Id, &ids, RecordNumber::MAX, |_, _| found += 1) {
+            Ok(()) => assert_eq!(found, KEYS_PER_SEGMENT, "the flipped bit is in the header or in padding"),
             Err(JournalError::Corrupt { section, .. }) => sections.push(section),
             Err(other) => panic!("{other}"),
         }
     }
     assert!(
-        sections.contains(&Section::Filter)
-            && sections.iter().any(|section| matches!(section, Section::Block(_)))
+        sections.contains(&FileSection::Filter)
+            && sections.iter().any(|section| matches!(section, FileSection::Block(_)))
     );
 }
 
 #[test]
 fn forged_sections_never_cause_a_panic() {
-    let good = encoded(4);
+    let good = encode_sample_run(4);
     let intact = write_run(&MemoryDisk::new(), "sound.run", &good);
     let to_usize = |at: u64| usize::try_from(at).unwrap();
     let (filter, ends) = (&intact.filter_range, &intact.block_ends);
     let targets = [
-        (Section::Block(0), 16..to_usize(ends[0])),
-        (Section::Block(3), to_usize(ends[2])..to_usize(ends[3])),
-        (Section::Filter, to_usize(filter.start)..to_usize(filter.end)),
-        (Section::Directory, to_usize(filter.end)..good.len() - run::TRAILER_BYTES),
+        (FileSection::Block(0), 16..to_usize(ends[0])),
+        (FileSection::Block(3), to_usize(ends[2])..to_usize(ends[3])),
+        (FileSection::Filter, to_usize(filter.start)..to_usize(filter.end)),
+        (FileSection::Directory, to_usize(filter.end)..good.len() - run::TRAILER_BYTES),
     ];
-    let ids: Vec<TransferId> = (0..KEYS).step_by(29).map(|position| id(4, position)).collect();
-    let mut bank = Bank::new(5, 2, Ids::Sequential, 0);
+    let ids: Vec<TransferId> = (0..KEYS_PER_SEGMENT).step_by(29).map(|position| id(4, position)).collect();
+    let mut bank = TestChunkGenerator::new(5, 2, TransferIdOrder::Sequential, 0);
     let mut opened = 0;
     for round in 0..2_000usize {
         let (section, range) = &targets[round % targets.len()];
         let mut body = good[range.start..range.end - 4].to_vec();
-        for _ in 0..=bank.random() % 3 {
+        for _ in 0..=bank.next_random() % 3 {
             // The first bytes of a section have the most effect on parsing.
-            let offset_limit = if bank.random().is_multiple_of(2) { 16 } else { body.len() };
-            let at = to_usize(bank.random() % u64::try_from(offset_limit).unwrap());
-            body[at] = bank.random().to_le_bytes()[0];
+            let offset_limit = if bank.next_random().is_multiple_of(2) { 16 } else { body.len() };
+            let at = to_usize(bank.next_random() % u64::try_from(offset_limit).unwrap());
+            body[at] = bank.next_random().to_le_bytes()[0];
         }
         seal(*section, 4, 0, &mut body);
         let bytes = [&good[..range.start], &body, &good[range.end..]].concat();
         let file = MemoryDisk::new().create(Path::new("forged.run")).unwrap();
         file.write_at(&bytes, 0).unwrap();
-        let Ok(run) = Run::open(file, Path::new("forged.run")) else { continue };
+        let Ok(run) = JournalIndexRun::open(file, Path::new("forged.run")) else { continue };
         let runs = [Arc::new(run)];
         for kind in [KeyKind::Id, KeyKind::PendingId] {
-            let _ = candidates(&runs, kind, &ids, RecordNumber::MAX, |_, _| {});
+            let _ = for_each_candidate(&runs, kind, &ids, RecordNumber::MAX, |_, _| {});
         }
         let _ = runs[0].verify();
         let _ = merge(&runs, |_| Ok(()));

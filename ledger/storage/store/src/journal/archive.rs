@@ -26,18 +26,18 @@ impl Journal {
     /// Moves a segment to the archive if all its records have timestamps before `before`.
     pub fn archive_segment(&self, number: u32, before: Timestamp) -> Result<ArchiveOutcome, JournalError> {
         let _guard = lock_ignoring_poison(&self.sealing);
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let meta = self.segment_meta(&view, number)?;
         if meta.zone.timestamps.max >= before {
             return Ok(ArchiveOutcome::TooNew);
         }
-        let (is_local, is_archived) = self.files.locations_of(number, &meta.hash)?;
+        let (is_local, is_archived) = self.files.segment_file_presence(number, &meta.hash)?;
         if !is_local && is_archived {
             return Ok(ArchiveOutcome::AlreadyArchived);
         }
         // If a crash left the segment in both locations, rewrite the copy, because it may have become corrupt
         // since.
-        let bytes = self.segment_in(&view, number)?.read_all(&meta.hash)?;
+        let bytes = self.segment_in_snapshot(&view, number)?.read_verified_bytes(&meta.hash)?;
         self.files.move_to_archive(number, &meta.hash, &bytes)?;
         self.open.evict(number);
         Ok(ArchiveOutcome::Moved)

@@ -10,7 +10,7 @@
 //!
 //! Because an opening balance gives the account's balance before its segment, segments can be read in
 //! parallel. If one segment yields so few entries that a page needs many more segments, the next ones are
-//! read by [`READERS`] threads.
+//! read by [`READER_THREADS_PER_PAGE`] threads.
 //!
 //! **Invariants.** The cost of a page depends on its content, not on the history before or after it. A
 //! corrupt section is reported and hides as little as possible: iteration resumes where the balances are
@@ -20,17 +20,17 @@ mod context;
 mod visit;
 
 use super::{FoundRecord, Journal, JournalError};
-use crate::segment::{BLOCK_RECORDS, narrow};
-use context::{PROBES_MAX, SegmentHit, Tracking, WalkContext};
+use crate::segment::{BLOCK_RECORDS, usize_to_u32};
+use context::{BalanceTracking, PROBES_MAX, SegmentHit, WalkContext};
 use fen_book::{AccountFilter, AccountSlot, Balances, RecordNumber};
 use std::collections::VecDeque;
 use std::ops::Range;
-use visit::{Entry, Visit, balances_before, post_all};
+use visit::{EntryWithBalances, SegmentVisit, apply_leading_rows, balances_before};
 
 pub(super) use visit::is_transfer;
 
 /// Number of reader threads per page.
-const READERS: usize = 4;
+const READER_THREADS_PER_PAGE: usize = 4;
 
 /// Minimum number of segments that justifies reading in parallel.
 const PARALLEL_SEGMENTS_MIN: usize = 8;
@@ -39,7 +39,7 @@ const PARALLEL_SEGMENTS_MIN: usize = 8;
 const PARALLEL_SEGMENTS_MAX: usize = 64;
 
 /// The strategy for finding the next segment.
-enum Route {
+enum SegmentSearch {
     /// Newest first, not started yet: begin at the newest requested segment.
     Start,
     /// Newest first: follow the chain from this segment.
@@ -71,19 +71,23 @@ pub struct EntriesQuery {
 
 impl EntriesQuery {
     /// Creates a query over all records.
-    pub(super) fn all(slot: AccountSlot, newest_chunk: Option<u32>, filter: &AccountFilter) -> Self {
+    pub(super) fn over_all_records(
+        slot: AccountSlot,
+        newest_chunk: Option<u32>,
+        filter: &AccountFilter,
+    ) -> Self {
         let numbers = RecordNumber::ZERO..RecordNumber::MAX;
         Self { slot, newest_chunk, filter: *filter, numbers, closing: None, expected_count: filter.limit }
     }
 }
 
-struct Walk<'a> {
+struct EntriesWalk<'a> {
     context: WalkContext<'a>,
     remaining: u32,
     expected_count: u32,
-    route: Route,
+    route: SegmentSearch,
     /// The segments reached so far, next one first, or the error to return in place of one.
-    visits: VecDeque<Result<Visit, JournalError>>,
+    visits: VecDeque<Result<SegmentVisit, JournalError>>,
     /// Entries returned from the current segment.
     returned: u32,
     /// Entries returned from the previous segment. Initially larger than any request.
@@ -92,14 +96,14 @@ struct Walk<'a> {
     carried_balances: Option<Balances>,
 }
 
-impl<'a> Walk<'a> {
-    fn new(journal: &'a Journal, query: EntriesQuery, tracking: Tracking) -> Self {
+impl<'a> EntriesWalk<'a> {
+    fn new(journal: &'a Journal, query: EntriesQuery, tracking: BalanceTracking) -> Self {
         let (remaining, expected_count) = (query.filter.limit, query.expected_count);
         let context = WalkContext::new(journal, query, tracking);
         let route = if context.query.filter.reversed {
-            Route::Start
+            SegmentSearch::Start
         } else {
-            Route::Probe(context.segments.start, 0)
+            SegmentSearch::Probe(context.segments.start, 0)
         };
         Self {
             context,
@@ -117,35 +121,36 @@ impl<'a> Walk<'a> {
     fn next_segment(&mut self) -> Option<SegmentHit> {
         loop {
             match &mut self.route {
-                Route::Start => self.route = Route::Chain(self.context.chain_start()),
-                Route::Chain(segment) => {
+                SegmentSearch::Start => self.route = SegmentSearch::Chain(self.context.chain_start()),
+                SegmentSearch::Chain(segment) => {
                     let from = segment.take();
-                    let (next, found) = self.context.follow(from, self.context.segments.start)?;
-                    self.route = Route::Chain(next);
+                    let (next, found) =
+                        self.context.follow_segment_chain(from, self.context.segments.start)?;
+                    self.route = SegmentSearch::Chain(next);
                     return Some(found);
                 }
-                Route::Probe(segment, misses) => {
+                SegmentSearch::Probe(segment, misses) => {
                     let (number, misses) = (*segment, *misses);
                     if number >= self.context.segments.end {
                         return None;
                     }
                     if misses == PROBES_MAX {
-                        self.route = Route::Collected(self.context.collect_chain(number));
+                        self.route = SegmentSearch::Collected(self.context.collect_chain(number));
                         continue;
                     }
-                    let found = self.context.probe(number).transpose();
+                    let found = self.context.probe_segment(number).transpose();
                     let missed = if found.is_none() { misses + 1 } else { 0 };
-                    self.route = Route::Probe(number + 1, missed);
+                    self.route = SegmentSearch::Probe(number + 1, missed);
                     if found.is_some() {
                         return found;
                     }
                 }
-                Route::Collected(numbers) => {
+                SegmentSearch::Collected(numbers) => {
                     let number = match numbers.pop()? {
                         Ok(number) => number,
                         Err(error) => return Some(Err(error)),
                     };
-                    let found = self.context.probe(number).transpose();
+                    let found = self.context.probe_segment(number).transpose();
                     if found.is_some() {
                         return found;
                     }
@@ -159,7 +164,7 @@ impl<'a> Walk<'a> {
         let Some(hit) = self.next_segment() else { return false };
         let visit = match hit {
             Ok((reader, account)) => {
-                Ok(Visit::start_segment(&self.context, reader, account, &mut self.carried_balances))
+                Ok(SegmentVisit::start_segment(&self.context, reader, account, &mut self.carried_balances))
             }
             Err(error) => {
                 self.carried_balances = None;
@@ -180,7 +185,7 @@ impl<'a> Walk<'a> {
         }
         while self.visits.len() < needed && self.queue_next_segment() {}
         let (context, visits) = (&self.context, self.visits.make_contiguous());
-        let per_thread = visits.len().div_ceil(READERS).max(1);
+        let per_thread = visits.len().div_ceil(READER_THREADS_PER_PAGE).max(1);
         std::thread::scope(|scope| {
             for visits in visits.chunks_mut(per_thread) {
                 scope.spawn(|| visits.iter_mut().flatten().for_each(|visit| visit.read_ahead(context)));
@@ -202,13 +207,13 @@ impl Journal {
         let filter = AccountFilter { reversed: true, ..AccountFilter::default() };
         let numbers = RecordNumber::ZERO..number;
         let query = EntriesQuery { slot, newest_chunk, filter, numbers, closing: None, expected_count: 0 };
-        let context = WalkContext::new(self, query, Tracking::Balances);
-        let Some((_, found)) = context.follow(context.chain_start(), 0) else {
+        let context = WalkContext::new(self, query, BalanceTracking::Balances);
+        let Some((_, found)) = context.follow_segment_chain(context.chain_start(), 0) else {
             return Ok(Balances::default());
         };
         let (mut reader, account) = found?;
-        let offset = number.get().saturating_sub(reader.segment().first().get());
-        let records = u64::from(narrow(BLOCK_RECORDS));
+        let offset = number.get().saturating_sub(reader.segment().first_record_number().get());
+        let records = u64::from(usize_to_u32(BLOCK_RECORDS));
         let (full_blocks, rest) = (offset / records, usize::try_from(offset % records).unwrap_or(0));
         let full_blocks = u16::try_from(full_blocks).unwrap_or(u16::MAX);
         let (mut balances, corrupt_block) = balances_before(&mut reader, &account, full_blocks);
@@ -216,14 +221,14 @@ impl Journal {
             return Err(error);
         }
         if let Some(last) = u8::try_from(full_blocks).ok().filter(|last| account.blocks.contains(*last)) {
-            post_all(&mut balances, &mut reader, last, account.reference, rest)?;
+            apply_leading_rows(&mut balances, &mut reader, last, account.reference, rest)?;
         }
         Ok(balances)
     }
 }
 
-impl Iterator for Walk<'_> {
-    type Item = Result<Entry, JournalError>;
+impl Iterator for EntriesWalk<'_> {
+    type Item = Result<EntryWithBalances, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.remaining == 0 {
@@ -261,12 +266,12 @@ impl Iterator for Walk<'_> {
 
 /// See [`Journal::account_transfers`]. After an error, iteration continues after the corrupt section.
 pub struct AccountTransfers<'a> {
-    walk: Walk<'a>,
+    walk: EntriesWalk<'a>,
 }
 
 impl<'a> AccountTransfers<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
-        Self { walk: Walk::new(journal, query, Tracking::Nothing) }
+        Self { walk: EntriesWalk::new(journal, query, BalanceTracking::Nothing) }
     }
 }
 
@@ -280,12 +285,12 @@ impl Iterator for AccountTransfers<'_> {
 
 /// See [`Journal::account_balances`]. After an error, iteration continues where the balances are known again.
 pub struct AccountBalances<'a> {
-    walk: Walk<'a>,
+    walk: EntriesWalk<'a>,
 }
 
 impl<'a> AccountBalances<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
-        Self { walk: Walk::new(journal, query, Tracking::Balances) }
+        Self { walk: EntriesWalk::new(journal, query, BalanceTracking::Balances) }
     }
 }
 

@@ -4,8 +4,8 @@
 use super::{JournalError, SegmentMeta, lock_ignoring_poison};
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::Disk;
-use crate::index::{Run, SegmentEntries, parse_run_name, run_name};
-use crate::segment::{Segment, SegmentHash, file_name, narrow, parse_file_name, wide};
+use crate::index::{JournalIndexRun, SegmentEntries, parse_run_name, run_name};
+use crate::segment::{Segment, SegmentHash, file_name, parse_file_name, u32_to_usize, usize_to_u32};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::RangeInclusive;
@@ -18,41 +18,41 @@ pub const OPEN_SEGMENTS_MAX: usize = 256;
 /// The suffix of a file that is still being written.
 const TEMP_SUFFIX: &str = ".draft";
 /// The subdirectory for archived segments.
-const ARCHIVE: &str = "archive";
+const ARCHIVE_DIRECTORY: &str = "archive";
 
 /// The journal's directory.
-pub(super) struct Files {
+pub(super) struct JournalFiles {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
 }
 
 /// The contents of the directory.
-pub(super) struct Listing {
+pub(super) struct JournalListing {
     segments: BTreeMap<u32, Vec<(SegmentHash, PathBuf)>>,
     /// The runs in order of first segment. None is contained in another's range.
     pub(super) runs: Vec<RangeInclusive<u32>>,
 }
 
-impl Files {
+impl JournalFiles {
     pub(super) fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, JournalError> {
         disk.create_dir(directory)
-            .map_err(|source| JournalError::disk(directory, "creating the directory", source))?;
+            .map_err(|source| JournalError::from_io(directory, "creating the directory", source))?;
         Ok(Self { disk, directory: directory.to_path_buf() })
     }
 
-    fn names(&self, directory: &Path) -> Result<Vec<String>, JournalError> {
+    fn list_file_names(&self, directory: &Path) -> Result<Vec<String>, JournalError> {
         match self.disk.list(directory) {
             Ok(names) => Ok(names),
             Err(absent) if absent.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(source) => Err(JournalError::disk(directory, "listing", source)),
+            Err(source) => Err(JournalError::from_io(directory, "listing", source)),
         }
     }
 
     /// Removes temporary files and runs that a longer run has replaced. Returns the remaining files.
-    pub(super) fn clean(&self) -> Result<Listing, JournalError> {
-        let mut listing = Listing { segments: BTreeMap::new(), runs: Vec::new() };
-        for directory in [self.directory.clone(), self.directory.join(ARCHIVE)] {
-            for name in self.names(&directory)? {
+    pub(super) fn clean_up_and_list(&self) -> Result<JournalListing, JournalError> {
+        let mut listing = JournalListing { segments: BTreeMap::new(), runs: Vec::new() };
+        for directory in [self.directory.clone(), self.directory.join(ARCHIVE_DIRECTORY)] {
+            for name in self.list_file_names(&directory)? {
                 let path = directory.join(&name);
                 if let Some((number, hash)) = parse_file_name(&name) {
                     listing.add_segment(number, hash, path);
@@ -84,13 +84,13 @@ impl Files {
     }
 
     pub(super) fn remove(&self, path: &Path) -> Result<(), JournalError> {
-        self.disk.remove(path).map_err(|source| JournalError::disk(path, "removing", source))
+        self.disk.remove(path).map_err(|source| JournalError::from_io(path, "removing", source))
     }
 
     /// Reads a whole file from this directory. Returns `None` if it does not exist.
     pub(super) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, JournalError> {
         let path = self.directory.join(name);
-        let error = |source| JournalError::disk(&path, "reading", source);
+        let error = |source| JournalError::from_io(&path, "reading", source);
         let file = match self.disk.open(&path) {
             Ok(file) => file,
             Err(absent) if absent.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -111,7 +111,7 @@ impl Files {
         let path = self.directory.join(name);
         let temp_path = self.directory.join(format!("{name}{TEMP_SUFFIX}"));
         let error =
-            |operation| move |source| JournalError::disk(&self.directory.join(name), operation, source);
+            |operation| move |source| JournalError::from_io(&self.directory.join(name), operation, source);
         match self.disk.remove(&temp_path) {
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
                 return Err(error("removing its old temporary file")(cause));
@@ -123,7 +123,7 @@ impl Files {
         let filled = fill(&mut |bytes| {
             for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
                 file.write_at(chunk, end).map_err(error("writing"))?;
-                end += u64::from(narrow(chunk.len()));
+                end += u64::from(usize_to_u32(chunk.len()));
                 unsynced += chunk.len();
                 if unsynced >= WRITE_CHUNK_BYTES {
                     file.sync().map_err(error("syncing"))?;
@@ -150,8 +150,9 @@ impl Files {
         bytes: &[u8],
     ) -> Result<(), JournalError> {
         let name = file_name(number, hash);
-        let archive = Self { disk: Arc::clone(&self.disk), directory: self.directory.join(ARCHIVE) };
-        let error = |source| JournalError::disk(&archive.directory, "creating the archive", source);
+        let archive =
+            Self { disk: Arc::clone(&self.disk), directory: self.directory.join(ARCHIVE_DIRECTORY) };
+        let error = |source| JournalError::from_io(&archive.directory, "creating the archive", source);
         self.disk.create_dir(&archive.directory).map_err(error)?;
         self.disk.sync_dir(&self.directory).map_err(error)?;
         archive.write(&name, |write| write(bytes))?;
@@ -159,22 +160,26 @@ impl Files {
     }
 
     /// Returns whether a segment's file is in this directory, and whether it is in the archive.
-    pub(super) fn locations_of(&self, number: u32, hash: &SegmentHash) -> Result<(bool, bool), JournalError> {
+    pub(super) fn segment_file_presence(
+        &self,
+        number: u32,
+        hash: &SegmentHash,
+    ) -> Result<(bool, bool), JournalError> {
         let name = file_name(number, hash);
         let is_in = |directory: &Path| {
             let path = directory.join(&name);
             match self.disk.open(&path) {
                 Ok(_) => Ok(true),
                 Err(absent) if absent.kind() == io::ErrorKind::NotFound => Ok(false),
-                Err(source) => Err(JournalError::disk(&path, "opening", source)),
+                Err(source) => Err(JournalError::from_io(&path, "opening", source)),
             }
         };
-        Ok((is_in(&self.directory)?, is_in(&self.directory.join(ARCHIVE))?))
+        Ok((is_in(&self.directory)?, is_in(&self.directory.join(ARCHIVE_DIRECTORY))?))
     }
 
     fn remove_segment(&self, name: &str) -> Result<(), JournalError> {
         self.remove(&self.directory.join(name))?;
-        let error = |source| JournalError::disk(&self.directory, "syncing", source);
+        let error = |source| JournalError::from_io(&self.directory, "syncing", source);
         self.disk.sync_dir(&self.directory).map_err(error)
     }
 
@@ -191,7 +196,7 @@ impl Files {
         &self,
         number: u32,
         entries: SegmentEntries,
-    ) -> Result<Arc<Run>, JournalError> {
+    ) -> Result<Arc<JournalIndexRun>, JournalError> {
         let bytes = entries.encode();
         self.write_run(&(number..=number), |write| write(&bytes))
     }
@@ -200,16 +205,19 @@ impl Files {
         &self,
         segments: &RangeInclusive<u32>,
         fill: impl FnOnce(&mut dyn FnMut(&[u8]) -> Result<(), JournalError>) -> Result<(), JournalError>,
-    ) -> Result<Arc<Run>, JournalError> {
+    ) -> Result<Arc<JournalIndexRun>, JournalError> {
         self.write(&run_name(segments), fill)?;
         self.open_run(segments)
     }
 
-    pub(super) fn open_run(&self, segments: &RangeInclusive<u32>) -> Result<Arc<Run>, JournalError> {
+    pub(super) fn open_run(
+        &self,
+        segments: &RangeInclusive<u32>,
+    ) -> Result<Arc<JournalIndexRun>, JournalError> {
         let path = self.directory.join(run_name(segments));
-        let file = self.disk.open(&path).map_err(|source| JournalError::disk(&path, "opening", source))?;
-        let run = Run::open(file, &path)?;
-        if run.segments() != segments {
+        let file = self.disk.open(&path).map_err(|source| JournalError::from_io(&path, "opening", source))?;
+        let run = JournalIndexRun::open(file, &path)?;
+        if run.segment_range() != segments {
             return Err(run.name_mismatch_error());
         }
         Ok(Arc::new(run))
@@ -218,7 +226,7 @@ impl Files {
     /// Opens a segment from the directory or the archive.
     pub(super) fn open_segment(&self, number: u32, hash: &SegmentHash) -> Result<Arc<Segment>, JournalError> {
         let name = file_name(number, hash);
-        let candidates = [self.directory.join(&name), self.directory.join(ARCHIVE).join(&name)];
+        let candidates = [self.directory.join(&name), self.directory.join(ARCHIVE_DIRECTORY).join(&name)];
         for path in &candidates {
             match self.disk.open(path) {
                 Ok(file) => {
@@ -229,14 +237,14 @@ impl Files {
                     return Ok(Arc::new(segment));
                 }
                 Err(absent) if absent.kind() == io::ErrorKind::NotFound => {}
-                Err(source) => return Err(JournalError::disk(path, "opening", source)),
+                Err(source) => return Err(JournalError::from_io(path, "opening", source)),
             }
         }
         Err(JournalError::Missing { directory: self.directory.clone(), number })
     }
 }
 
-impl Listing {
+impl JournalListing {
     fn add_segment(&mut self, number: u32, hash: SegmentHash, path: PathBuf) {
         let copies = self.segments.entry(number).or_default();
         // The same file may be in both locations while it is being moved.
@@ -246,18 +254,21 @@ impl Listing {
     }
 
     /// Returns every segment up to the last one that a file or a run refers to.
-    pub(super) fn segments(&self, files: &Files) -> Vec<Result<Arc<SegmentMeta>, JournalError>> {
+    pub(super) fn load_segment_metas(
+        &self,
+        files: &JournalFiles,
+    ) -> Vec<Result<Arc<SegmentMeta>, JournalError>> {
         let last_segment = self.segments.last_key_value().map(|(number, _)| *number);
         let last = last_segment.max(self.runs.last().map(|run| *run.end()));
-        let count = last.map_or(0, |last| wide(last) + 1);
+        let count = last.map_or(0, |last| u32_to_usize(last) + 1);
         (0u32..).take(count).map(|number| self.segment_meta(files, number)).collect()
     }
 
-    fn segment_meta(&self, files: &Files, number: u32) -> Result<Arc<SegmentMeta>, JournalError> {
+    fn segment_meta(&self, files: &JournalFiles, number: u32) -> Result<Arc<SegmentMeta>, JournalError> {
         match self.segments.get(&number).map(Vec::as_slice) {
             Some([(hash, _)]) => {
                 let segment = files.open_segment(number, hash)?;
-                Ok(Arc::new(SegmentMeta { hash: *hash, zone: segment.zone().clone() }))
+                Ok(Arc::new(SegmentMeta { hash: *hash, zone: segment.zone_map().clone() }))
             }
             Some([(_, first), (_, second), ..]) => {
                 Err(JournalError::DuplicateSegment { first: first.clone(), second: second.clone(), number })
@@ -283,7 +294,7 @@ struct SegmentCache {
 
 impl OpenSegments {
     /// Returns the segment with this number, calling `open` if it is not cached.
-    pub(super) fn get(
+    pub(super) fn get_or_open(
         &self,
         number: u32,
         open: impl FnOnce() -> Result<Arc<Segment>, JournalError>,

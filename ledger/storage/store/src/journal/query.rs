@@ -6,8 +6,8 @@
 use super::entries::is_transfer;
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS, Block, SegmentReader, field, first_record, from_halves, high_half, low_half,
-    narrow, timestamps_overlap, wide,
+    BLOCK_RECORDS, BLOCKS_PER_SEGMENT, RecordBlock, SegmentReader, field, first_record, from_halves,
+    high_half, low_half, timestamps_overlap, u32_to_usize, usize_to_u32,
 };
 use fen_book::{QueryFilter, RecordNumber, TransferFlags};
 use std::collections::VecDeque;
@@ -29,9 +29,9 @@ pub struct QueryTransfers<'a> {
 
 impl<'a> QueryTransfers<'a> {
     pub(super) fn new(journal: &'a Journal, filter: &QueryFilter, numbers: Range<RecordNumber>) -> Self {
-        let view = journal.view();
-        let all = u64::from(narrow(view.segments.len())) * u64::from(narrow(BLOCKS));
-        let records = u64::from(narrow(BLOCK_RECORDS));
+        let view = journal.sealed_snapshot();
+        let all = u64::from(usize_to_u32(view.segments.len())) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
+        let records = u64::from(usize_to_u32(BLOCK_RECORDS));
         let end = all.min(numbers.end.get().div_ceil(records));
         let blocks = (numbers.start.get() / records).min(end)..end;
         let filter = *filter;
@@ -49,11 +49,11 @@ impl<'a> QueryTransfers<'a> {
 
     /// Returns the next block that may match, as its segment and its number within that segment.
     fn next_block(&mut self) -> Option<(u32, u32)> {
-        let segment_blocks = u64::from(narrow(BLOCKS));
+        let segment_blocks = u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
         loop {
             let block = if self.filter.reversed { self.blocks.next_back()? } else { self.blocks.next()? };
             let segment = u32::try_from(block / segment_blocks).ok()?;
-            let meta = self.view.segments.get(wide(segment)).and_then(|meta| meta.as_ref().ok());
+            let meta = self.view.segments.get(u32_to_usize(segment)).and_then(|meta| meta.as_ref().ok());
             if meta.is_some_and(|meta| !meta.zone.may_match(&self.filter)) {
                 self.skip_segment(segment);
                 continue;
@@ -64,8 +64,8 @@ impl<'a> QueryTransfers<'a> {
 
     /// Skips the rest of a segment.
     fn skip_segment(&mut self, segment: u32) {
-        let first = u64::from(segment) * u64::from(narrow(BLOCKS));
-        let end = first + u64::from(narrow(BLOCKS));
+        let first = u64::from(segment) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
+        let end = first + u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
         self.blocks = if self.filter.reversed {
             self.blocks.start..self.blocks.end.min(first).max(self.blocks.start)
         } else {
@@ -73,13 +73,13 @@ impl<'a> QueryTransfers<'a> {
         };
     }
 
-    fn visit(&mut self, segment: u32, number: u32) -> Result<(), JournalError> {
+    fn scan_block(&mut self, segment: u32, number: u32) -> Result<(), JournalError> {
         if self.reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
             self.reader = None;
         }
         let reader = match &mut self.reader {
             Some(reader) => reader,
-            None => match self.journal.segment_in(&self.view, segment) {
+            None => match self.journal.segment_in_snapshot(&self.view, segment) {
                 Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
                 Err(error) => {
                     self.skip_segment(segment);
@@ -92,7 +92,7 @@ impl<'a> QueryTransfers<'a> {
         if timestamps.is_some_and(|timestamps| !timestamps_overlap(timestamps, min, max)) {
             return Ok(());
         }
-        let block = reader.block(number)?;
+        let block = reader.load_block(number)?;
         if !may_match(&self.filter, block) {
             return Ok(());
         }
@@ -101,11 +101,11 @@ impl<'a> QueryTransfers<'a> {
         if self.filter.reversed {
             rows.reverse();
         }
-        let first = first_record(segment).get() + u64::from(number) * u64::from(narrow(BLOCK_RECORDS));
+        let first = first_record(segment).get() + u64::from(number) * u64::from(usize_to_u32(BLOCK_RECORDS));
         for row in rows {
-            let record_number = RecordNumber::new(first + u64::from(narrow(row)));
+            let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
             if self.numbers.contains(&record_number) {
-                let record = reader.record_in(number, row)?;
+                let record = reader.read_record(number, row)?;
                 self.ready.push_back(FoundRecord { number: record_number, record });
             }
         }
@@ -132,11 +132,11 @@ fn filtered_columns(filter: &QueryFilter) -> impl Iterator<Item = (usize, u64)> 
         .chain(fields.into_iter().filter(|(_, value)| *value != 0))
 }
 
-fn may_match(filter: &QueryFilter, block: &Block) -> bool {
+fn may_match(filter: &QueryFilter, block: &RecordBlock) -> bool {
     filtered_columns(filter).all(|(column, value)| block.may_contain(column, value))
 }
 
-fn matches_filter(filter: &QueryFilter, block: &Block, row: usize) -> bool {
+fn matches_filter(filter: &QueryFilter, block: &RecordBlock, row: usize) -> bool {
     let timestamp = block.timestamp(row);
     filtered_columns(filter).all(|(column, value)| block.value(column, row) == value)
         && timestamp >= filter.timestamp_min
@@ -158,16 +158,16 @@ impl Iterator for QueryTransfers<'_> {
                 return Some(Ok(found));
             }
             let (segment, number) = self.next_block()?;
-            if let Err(error) = self.visit(segment, number) {
+            if let Err(error) = self.scan_block(segment, number) {
                 return Some(Err(error));
             }
         }
     }
 }
 
-/// See [`Journal::records`]. Iterate in reverse for newest first. After an error, iteration continues with
+/// See [`Journal::records_from`]. Iterate in reverse for newest first. After an error, iteration continues with
 /// the next block, or with the next segment if the whole segment is unavailable.
-pub struct Records<'a> {
+pub struct SealedRecords<'a> {
     journal: &'a Journal,
     view: Arc<SealedSnapshot>,
     next: u64,
@@ -175,16 +175,16 @@ pub struct Records<'a> {
     reader: Option<SegmentReader>,
 }
 
-impl<'a> Records<'a> {
+impl<'a> SealedRecords<'a> {
     pub(super) fn new(journal: &'a Journal, from: RecordNumber) -> Self {
-        let view = journal.view();
-        let end = first_record(narrow(view.segments.len())).get();
+        let view = journal.sealed_snapshot();
+        let end = first_record(usize_to_u32(view.segments.len())).get();
         Self { journal, view, next: from.get().min(end), end, reader: None }
     }
 
     /// Limits the iteration to records below a number.
     #[must_use]
-    pub fn below(mut self, end: RecordNumber) -> Self {
+    pub fn ending_before(mut self, end: RecordNumber) -> Self {
         self.end = self.end.min(end.get());
         self
     }
@@ -194,7 +194,7 @@ impl<'a> Records<'a> {
         let (segment, position) = locate_record(RecordNumber::new(number));
         let segment = u32::try_from(segment).unwrap_or(u32::MAX);
         let enclosing_range = |records: usize| {
-            let length = u64::from(narrow(records));
+            let length = u64::from(usize_to_u32(records));
             let first = number / length * length;
             first..first + length
         };
@@ -203,13 +203,13 @@ impl<'a> Records<'a> {
         }
         let reader = match &mut self.reader {
             Some(reader) => reader,
-            None => match self.journal.segment_in(&self.view, segment) {
+            None => match self.journal.segment_in_snapshot(&self.view, segment) {
                 Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
-                Err(error) => return Err((error, enclosing_range(BLOCKS * BLOCK_RECORDS))),
+                Err(error) => return Err((error, enclosing_range(BLOCKS_PER_SEGMENT * BLOCK_RECORDS))),
             },
         };
-        let (block, row) = crate::segment::block_of(position);
-        match reader.record_in(block, row) {
+        let (block, row) = crate::segment::block_and_row(position);
+        match reader.read_record(block, row) {
             Ok(record) => Ok(FoundRecord { number: RecordNumber::new(number), record }),
             Err(error) => Err((error, enclosing_range(BLOCK_RECORDS))),
         }
@@ -222,28 +222,29 @@ impl Journal {
         &self,
         numbers: impl IntoIterator<Item = RecordNumber>,
     ) -> impl Iterator<Item = Result<FoundRecord, JournalError>> {
-        let mut records = Records::new(self, RecordNumber::ZERO);
+        let mut records = SealedRecords::new(self, RecordNumber::ZERO);
         numbers.into_iter().map(move |number| records.read(number.get()).map_err(|(error, _)| error))
     }
 
     /// Returns the external references of a segment's transfers (non-zero `user_data_128`), each with its
     /// position. A segment with no references is not read.
-    pub fn references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
-        let view = self.view();
+    pub fn external_references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
+        let view = self.sealed_snapshot();
         let zone = &self.segment_meta(&view, number)?.zone;
         if zone.fields.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
             return Ok(Vec::new());
         }
-        let are_all_transfers = wide(zone.transfers) == BLOCKS * BLOCK_RECORDS;
-        let mut found = Vec::with_capacity(wide(zone.transfers));
-        let mut reader = SegmentReader::new(self.segment_in(&view, number)?);
-        for block_number in 0..narrow(BLOCKS) {
-            let block = reader.block(block_number)?;
-            let (low, high) = (block.values(field::USER_DATA_128), block.values(field::USER_DATA_128 + 1));
+        let are_all_transfers = u32_to_usize(zone.transfers) == BLOCKS_PER_SEGMENT * BLOCK_RECORDS;
+        let mut found = Vec::with_capacity(u32_to_usize(zone.transfers));
+        let mut reader = SegmentReader::new(self.segment_in_snapshot(&view, number)?);
+        for block_number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
+            let block = reader.load_block(block_number)?;
+            let (low, high) =
+                (block.column_values(field::USER_DATA_128), block.column_values(field::USER_DATA_128 + 1));
             for row in 0..BLOCK_RECORDS {
                 let reference = from_halves(low[row], high[row]);
                 if reference != 0 && (are_all_transfers || is_transfer(block, row)) {
-                    found.push((reference, block_number * narrow(BLOCK_RECORDS) + narrow(row)));
+                    found.push((reference, block_number * usize_to_u32(BLOCK_RECORDS) + usize_to_u32(row)));
                 }
             }
         }
@@ -251,7 +252,7 @@ impl Journal {
     }
 }
 
-impl Iterator for Records<'_> {
+impl Iterator for SealedRecords<'_> {
     type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -272,7 +273,7 @@ impl Iterator for Records<'_> {
     }
 }
 
-impl DoubleEndedIterator for Records<'_> {
+impl DoubleEndedIterator for SealedRecords<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
         if self.next == self.end {
             return None;

@@ -11,28 +11,28 @@
 //! by every proof.
 
 use super::{Journal, JournalError, lock_ignoring_poison};
-use crate::segment::{BLOCK_RECORDS, SegmentHash, SegmentReader, block_of, narrow};
+use crate::segment::{BLOCK_RECORDS, SegmentHash, SegmentReader, block_and_row, usize_to_u32};
 use fen_book::CHUNK_RECORDS;
 use fen_proof::TreeHash;
 use fen_proof::tree::PerfectTree;
 use std::collections::BTreeMap;
 use zerocopy::IntoBytes as _;
 
-const FILE: &str = "roots";
+const ROOTS_FILE_NAME: &str = "roots";
 const MAGIC: [u8; 8] = *b"FENROOT1";
 const ENTRY_BYTES: usize = 4 + 32 + 32;
 const CHECKSUM_BYTES: usize = 4;
 
 /// The cache of computed roots.
 #[derive(Default)]
-pub(super) struct Roots {
+pub(super) struct SegmentRootCache {
     is_loaded: bool,
     /// Whether memory has roots that the file lacks.
     is_dirty: bool,
     by_segment: BTreeMap<u32, (SegmentHash, TreeHash)>,
 }
 
-impl Roots {
+impl SegmentRootCache {
     fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         for (number, (hash, root)) in &self.by_segment {
@@ -65,27 +65,28 @@ impl Roots {
 impl Journal {
     /// Returns the full Merkle tree over one segment's records.
     pub fn record_tree(&self, number: u32) -> Result<PerfectTree, JournalError> {
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let hash = self.segment_meta(&view, number)?.hash;
-        let segment = self.segment_in(&view, number)?;
+        let segment = self.segment_in_snapshot(&view, number)?;
         segment.verify(&hash)?;
         let mut reader = SegmentReader::new(segment);
         let mut leaves = Vec::with_capacity(CHUNK_RECORDS);
-        for position in 0..narrow(CHUNK_RECORDS) {
-            let (block, row) = block_of(position);
+        for position in 0..usize_to_u32(CHUNK_RECORDS) {
+            let (block, row) = block_and_row(position);
             assert!(row < BLOCK_RECORDS, "the row is within its block");
-            leaves.push(TreeHash::leaf(reader.record_in(block, row)?.as_bytes()));
+            leaves.push(TreeHash::leaf(reader.read_record(block, row)?.as_bytes()));
         }
         Ok(PerfectTree::new(leaves))
     }
 
     /// Returns the Merkle root of one segment's records. It is computed once per segment.
     pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalError> {
-        let hash = self.segment_meta(&self.view(), number)?.hash;
+        let hash = self.segment_meta(&self.sealed_snapshot(), number)?.hash;
         let mut roots = lock_ignoring_poison(&self.roots);
         if !roots.is_loaded {
-            let bytes = self.files.read(FILE)?;
-            roots.by_segment = bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default();
+            let bytes = self.files.read(ROOTS_FILE_NAME)?;
+            roots.by_segment =
+                bytes.and_then(|bytes| SegmentRootCache::from_bytes(&bytes)).unwrap_or_default();
             roots.is_loaded = true;
         }
         if let Some((segment_hash, root)) = roots.by_segment.get(&number)
@@ -104,7 +105,7 @@ impl Journal {
         let mut roots = lock_ignoring_poison(&self.roots);
         if roots.is_dirty {
             let bytes = roots.to_bytes();
-            self.files.write(FILE, |write| write(&bytes))?;
+            self.files.write(ROOTS_FILE_NAME, |write| write(&bytes))?;
             roots.is_dirty = false;
         }
         Ok(())
@@ -112,12 +113,12 @@ impl Journal {
 
     /// Recomputes every stored root from its records. Returns the mismatches and read errors.
     pub fn verify_record_roots(&self) -> Vec<JournalError> {
-        let stored = match self.files.read(FILE) {
-            Ok(bytes) => bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default(),
+        let stored = match self.files.read(ROOTS_FILE_NAME) {
+            Ok(bytes) => bytes.and_then(|bytes| SegmentRootCache::from_bytes(&bytes)).unwrap_or_default(),
             Err(error) => return vec![error],
         };
         let check = |(number, (hash, root)): (u32, (SegmentHash, TreeHash))| {
-            let view = self.view();
+            let view = self.sealed_snapshot();
             // Missing segments are reported by `damage`, like all other segments.
             let Ok(meta) = self.segment_meta(&view, number) else { return None };
             match self.record_tree(number) {

@@ -4,9 +4,12 @@
 //! account's balances before a record come from its first opening balance after that record. Only the pages
 //! of opening balances are read, and only until every account has been found.
 
-use super::balance::post;
+use super::balance::apply_row;
 use super::{Journal, JournalError, locate_record};
-use crate::segment::{BLOCK_RECORDS, BLOCKS, Block, CodeFlow, Segment, field, first_record, narrow, wide};
+use crate::segment::{
+    BLOCK_RECORDS, BLOCKS_PER_SEGMENT, CodeFlow, RecordBlock, Segment, field, first_record, u32_to_usize,
+    usize_to_u32,
+};
 use fen_book::movement::AccountSide;
 use fen_book::{AccountSlot, Balances, RecordNumber};
 use std::ops::Range;
@@ -21,7 +24,7 @@ pub struct PastBalances {
 impl PastBalances {
     /// Returns an account's balances, or `None` if no scanned record reveals them.
     pub fn get(&self, slot: AccountSlot) -> Option<&Balances> {
-        self.by_slot.get(wide(slot.get())).and_then(Option::as_ref)
+        self.by_slot.get(u32_to_usize(slot.get())).and_then(Option::as_ref)
     }
 
     /// Returns the number of accounts found.
@@ -31,7 +34,7 @@ impl PastBalances {
 
     /// Records an account's balances, unless an earlier record already provided them.
     pub fn insert_if_absent(&mut self, slot: AccountSlot, balances: Balances) {
-        let index = wide(slot.get());
+        let index = u32_to_usize(slot.get());
         if self.by_slot.len() <= index {
             self.by_slot.resize(index + 1, None);
         }
@@ -46,20 +49,24 @@ impl Journal {
     /// Calls `each` with the flows of the sealed transfers in a range of record numbers, by ledger and code.
     /// The same ledger and code may occur many times. Returns the read errors, and still reports everything
     /// that is readable.
-    pub fn flows(&self, numbers: &Range<RecordNumber>, mut each: impl FnMut(&CodeFlow)) -> Vec<JournalError> {
-        let view = self.view();
+    pub fn for_each_flow(
+        &self,
+        numbers: &Range<RecordNumber>,
+        mut each: impl FnMut(&CodeFlow),
+    ) -> Vec<JournalError> {
+        let view = self.sealed_snapshot();
         let mut errors = Vec::new();
-        let end = numbers.end.get().min(first_record(narrow(view.segments.len())).get());
+        let end = numbers.end.get().min(first_record(usize_to_u32(view.segments.len())).get());
         let mut next = numbers.start.get();
         while next < end {
             let (segment, _) = locate_record(RecordNumber::new(next));
             let segment = u32::try_from(segment).unwrap_or(u32::MAX);
             let segment_end = first_record(segment.saturating_add(1)).get();
             let covers_segment = next == first_record(segment).get() && segment_end <= end;
-            match view.segments.get(wide(segment)) {
+            match view.segments.get(u32_to_usize(segment)) {
                 Some(Ok(meta)) => match meta.zone.sums.as_ref().filter(|_| covers_segment) {
                     Some(sums) => sums.iter().for_each(&mut each),
-                    None => match self.segment_in(&view, segment) {
+                    None => match self.segment_in_snapshot(&view, segment) {
                         Ok(open) => read_flows(&open, &(next..segment_end.min(end)), &mut each, &mut errors),
                         Err(error) => errors.push(error),
                     },
@@ -81,19 +88,20 @@ impl Journal {
         accounts: usize,
         past_balances: &mut PastBalances,
     ) -> Result<(), JournalError> {
-        let view = self.view();
+        let view = self.sealed_snapshot();
         let (first, position) = locate_record(number);
         let first = u32::try_from(first).unwrap_or(u32::MAX);
         for segment in first..below {
             if past_balances.found_count() >= accounts {
                 return Ok(());
             }
-            let open = self.segment_in(&view, segment)?;
-            let position = if segment == first { wide(position) } else { 0 };
-            let mut touched: Vec<(AccountSlot, Balances)> = Vec::with_capacity(wide(open.account_count()));
-            open.openings(&mut |slot, balances| touched.push((slot, balances)))?;
+            let open = self.segment_in_snapshot(&view, segment)?;
+            let position = if segment == first { u32_to_usize(position) } else { 0 };
+            let mut touched: Vec<(AccountSlot, Balances)> =
+                Vec::with_capacity(u32_to_usize(open.account_count()));
+            open.for_each_opening_balance(&mut |slot, balances| touched.push((slot, balances)))?;
             for number in 0..position.div_ceil(BLOCK_RECORDS) {
-                let block = open.block(narrow(number))?;
+                let block = open.read_block(usize_to_u32(number))?;
                 let rows = (position - number * BLOCK_RECORDS).min(BLOCK_RECORDS);
                 post_rows(&block, rows, &mut touched);
             }
@@ -106,13 +114,13 @@ impl Journal {
 }
 
 /// Applies the first rows of a block to all their accounts, which are indexed by reference.
-fn post_rows(block: &Block, rows: usize, touched: &mut [(AccountSlot, Balances)]) {
+fn post_rows(block: &RecordBlock, rows: usize, touched: &mut [(AccountSlot, Balances)]) {
     for row in 0..rows {
         for (reference, side) in
-            block.references(row).into_iter().zip([AccountSide::Debit, AccountSide::Credit])
+            block.account_references(row).into_iter().zip([AccountSide::Debit, AccountSide::Credit])
         {
-            if let Some((_, balances)) = touched.get_mut(wide(reference)) {
-                post(balances, block, row, side);
+            if let Some((_, balances)) = touched.get_mut(u32_to_usize(reference)) {
+                apply_row(balances, block, row, side);
             }
         }
     }
@@ -124,24 +132,25 @@ fn read_flows(
     each: &mut impl FnMut(&CodeFlow),
     errors: &mut Vec<JournalError>,
 ) {
-    let records = u64::from(narrow(BLOCK_RECORDS));
-    for number in 0..narrow(BLOCKS) {
-        let first = segment.first().get() + u64::from(number) * records;
+    let records = u64::from(usize_to_u32(BLOCK_RECORDS));
+    for number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
+        let first = segment.first_record_number().get() + u64::from(number) * records;
         if first >= numbers.end || first + records <= numbers.start {
             continue;
         }
-        let block = match segment.block(number) {
+        let block = match segment.read_block(number) {
             Ok(block) => block,
             Err(error) => {
                 errors.push(error);
                 continue;
             }
         };
-        let is_in_range = |row: &usize| numbers.contains(&(first + u64::from(narrow(*row))));
+        let is_in_range = |row: &usize| numbers.contains(&(first + u64::from(usize_to_u32(*row))));
         for row in (0..BLOCK_RECORDS).filter(is_in_range) {
             let word = |column| u32::try_from(block.value(column, row)).unwrap_or(0);
             let code = u16::try_from(word(field::CODE)).unwrap_or(0);
-            let flow = CodeFlow::of(word(field::LEDGER), code, block.flags(row), block.amount(row));
+            let flow =
+                CodeFlow::from_transfer(word(field::LEDGER), code, block.flags(row), block.amount(row));
             flow.iter().for_each(&mut *each);
         }
     }

@@ -6,35 +6,35 @@ mod crash;
 use super::*;
 use crate::disk::MemoryDisk;
 use crate::segment::encode;
-use crate::segment::testing::{Bank, Ids};
+use crate::segment::testing::{TestChunkGenerator, TransferIdOrder};
 use fen_book::{Account, Amount, Balances, NO_SLOT, Timestamp, TransferFlags};
 
 /// A test fixture: a journal and the chunks that were sealed into it.
-struct Fixture {
+struct JournalFixture {
     disk: MemoryDisk,
     journal: Journal,
     chunks: Vec<(Chunk, Vec<AccountId>)>,
-    bank: Bank,
+    bank: TestChunkGenerator,
 }
 
-const DIRECTORY: &str = "journal";
+const JOURNAL_DIRECTORY: &str = "journal";
 
 fn open(disk: &MemoryDisk) -> Journal {
-    Journal::open(Arc::new(disk.clone()), Path::new(DIRECTORY)).unwrap()
+    Journal::open(Arc::new(disk.clone()), Path::new(JOURNAL_DIRECTORY)).unwrap()
 }
 
-fn fixture(chunks: u32, accounts: u32, ids: Ids) -> Fixture {
+fn build_fixture(chunks: u32, accounts: u32, ids: TransferIdOrder) -> JournalFixture {
     let disk = MemoryDisk::new();
     let journal = open(&disk);
-    let mut bank = Bank::new(3, accounts, ids, 40);
-    let chunks: Vec<_> = (0..chunks).map(|_| bank.chunk()).collect();
+    let mut bank = TestChunkGenerator::new(3, accounts, ids, 40);
+    let chunks: Vec<_> = (0..chunks).map(|_| bank.generate_chunk()).collect();
     for (chunk, ids) in &chunks {
         journal.seal(chunk, ids).unwrap();
     }
-    Fixture { disk, journal, chunks, bank }
+    JournalFixture { disk, journal, chunks, bank }
 }
 
-impl Fixture {
+impl JournalFixture {
     fn records(&self) -> impl DoubleEndedIterator<Item = (RecordNumber, &Transfer, [AccountSlot; 2])> {
         self.chunks.iter().flat_map(|(chunk, _)| {
             let first = chunk.first().get();
@@ -46,7 +46,7 @@ impl Fixture {
     }
 
     /// Naively calculates an account's entries with the balances after each.
-    fn statement(&self, slot: u32) -> Vec<(FoundRecord, Balances)> {
+    fn expected_statement(&self, slot: u32) -> Vec<(FoundRecord, Balances)> {
         let mut account = Account::default();
         let mut reserved = std::collections::BTreeMap::new();
         let mut lines = Vec::new();
@@ -78,7 +78,7 @@ impl Fixture {
     }
 
     fn check_account(&self, slot: u32, filter: &AccountFilter) {
-        let mut expected = self.statement(slot);
+        let mut expected = self.expected_statement(slot);
         expected.retain(|(found, _)| {
             let record = &found.record;
             let debited = record.debit_account_id == self.bank.account(slot).id;
@@ -93,7 +93,7 @@ impl Fixture {
         }
         expected.truncate(usize::try_from(filter.limit).unwrap());
         let slot = AccountSlot::new(slot);
-        let newest = Some(self.journal.chunks() - 1);
+        let newest = Some(self.journal.sealed_chunk_count() - 1);
         let lines: Vec<_> = self.journal.account_balances(slot, newest, filter).map(Result::unwrap).collect();
         assert_eq!(lines, expected, "{filter:?}");
         let found: Vec<FoundRecord> =
@@ -101,14 +101,14 @@ impl Fixture {
         assert!(found.iter().eq(expected.iter().map(|(found, _)| found)), "{filter:?}");
     }
 
-    fn timestamp(&self, number: usize) -> Timestamp {
+    fn record_timestamp(&self, number: usize) -> Timestamp {
         self.chunks[number / CHUNK_RECORDS].0.records[number % CHUNK_RECORDS].timestamp
     }
 }
 
 #[test]
 fn statements_match_a_full_scan() {
-    let fixture = fixture(3, 400, Ids::Random);
+    let fixture = build_fixture(3, 400, TransferIdOrder::Random);
     let all = AccountFilter { debits: true, credits: true, limit: u32::MAX, ..AccountFilter::default() };
     for slot in [0, 7] {
         for reversed in [false, true] {
@@ -117,7 +117,8 @@ fn statements_match_a_full_scan() {
             fixture.check_account(slot, &AccountFilter { limit: 10, ..filter });
             fixture.check_account(slot, &AccountFilter { credits: false, code: 2, ..filter });
             fixture.check_account(slot, &AccountFilter { debits: false, user_data_64: 3, ..filter });
-            let (timestamp_min, timestamp_max) = (fixture.timestamp(50_000), fixture.timestamp(150_000));
+            let (timestamp_min, timestamp_max) =
+                (fixture.record_timestamp(50_000), fixture.record_timestamp(150_000));
             fixture.check_account(slot, &AccountFilter { timestamp_min, timestamp_max, ..filter });
             fixture.check_account(slot, &AccountFilter { timestamp_min, limit: 3, ..filter });
             fixture.check_account(slot, &AccountFilter { timestamp_max, limit: 3, ..filter });
@@ -129,8 +130,8 @@ fn statements_match_a_full_scan() {
 
 #[test]
 fn lookups_find_exactly_the_stored_ids_and_resolutions() {
-    for ids in [Ids::Random, Ids::Sequential] {
-        let mut fixture = fixture(2, 400, ids);
+    for ids in [TransferIdOrder::Random, TransferIdOrder::Sequential] {
+        let mut fixture = build_fixture(2, 400, ids);
         let mut requested_ids: Vec<TransferId> = Vec::new();
         let mut expected = Vec::new();
         let mut resolutions = Vec::new();
@@ -144,25 +145,25 @@ fn lookups_find_exactly_the_stored_ids_and_resolutions() {
             if !record.pending_id.is_zero() {
                 resolutions.push((record.pending_id, FoundRecord { number, record }));
             }
-            requested_ids.push(TransferId::new(u128::from(fixture.bank.random()) << 32));
+            requested_ids.push(TransferId::new(u128::from(fixture.bank.next_random()) << 32));
         }
         assert_eq!(fixture.journal.find_transfers(&requested_ids).unwrap(), expected);
         assert!(resolutions.len() > 500);
         let pending_ids: Vec<TransferId> = resolutions.iter().map(|(id, _)| *id).collect();
-        let found = fixture.journal.resolutions(&pending_ids).unwrap();
+        let found = fixture.journal.find_resolutions(&pending_ids).unwrap();
         assert!(found.iter().map(|(_, found)| found).eq(resolutions.iter().map(|(_, found)| found)));
         let (_, first) = &expected[0];
         assert_eq!(fixture.journal.find_transfer(first.record.id).unwrap().as_ref(), Some(first));
-        assert_eq!(fixture.journal.resolution(TransferId::new(77)).unwrap(), None);
+        assert_eq!(fixture.journal.find_resolution(TransferId::new(77)).unwrap(), None);
         assert_eq!(fixture.journal.find_transfers(&[]).unwrap(), Vec::new());
     }
 }
 
 #[test]
 fn queries_match_a_full_scan() {
-    let fixture = fixture(2, 400, Ids::Sequential);
+    let fixture = build_fixture(2, 400, TransferIdOrder::Sequential);
     let all = QueryFilter { limit: u32::MAX, ..QueryFilter::default() };
-    let (timestamp_min, timestamp_max) = (fixture.timestamp(60_000), fixture.timestamp(70_000));
+    let (timestamp_min, timestamp_max) = (fixture.record_timestamp(60_000), fixture.record_timestamp(70_000));
     let filters = [
         QueryFilter { timestamp_min, timestamp_max, ..all },
         QueryFilter { code: 3, user_data_64: 2, ..all },
@@ -200,16 +201,16 @@ fn queries_match_a_full_scan() {
 
 #[test]
 fn records_are_iterated_in_order() {
-    let fixture = fixture(2, 400, Ids::Random);
+    let fixture = build_fixture(2, 400, TransferIdOrder::Random);
     let from = RecordNumber::new(1_000);
     let mut expected = fixture.records().skip(1_000);
-    for found in fixture.journal.records(from) {
+    for found in fixture.journal.records_from(from) {
         let found = found.unwrap();
         let (number, record, _) = expected.next().unwrap();
         assert_eq!((found.number, &found.record), (number, record));
     }
     assert!(expected.next().is_none());
-    let backwards = fixture.journal.records(from).rev().step_by(777).map(Result::unwrap);
+    let backwards = fixture.journal.records_from(from).rev().step_by(777).map(Result::unwrap);
     let expected = fixture.records().rev().take(2 * CHUNK_RECORDS - 1_000).step_by(777);
     assert!(
         backwards
@@ -217,21 +218,27 @@ fn records_are_iterated_in_order() {
             .eq(expected.map(|(index, record, _)| (index, *record)))
     );
     let number = RecordNumber::new(70_000);
-    assert_eq!(fixture.journal.record(number).unwrap(), fixture.chunks[1].0.records[70_000 - CHUNK_RECORDS]);
-    assert!(matches!(fixture.journal.record(fixture.journal.end()), Err(JournalError::NotSealed { .. })));
+    assert_eq!(
+        fixture.journal.read_record(number).unwrap(),
+        fixture.chunks[1].0.records[70_000 - CHUNK_RECORDS]
+    );
+    assert!(matches!(
+        fixture.journal.read_record(fixture.journal.first_unsealed_record()),
+        Err(JournalError::NotSealed { .. })
+    ));
 }
 
 #[test]
 fn sealing_is_idempotent_and_must_be_in_order() {
-    let mut fixture = fixture(1, 50, Ids::Sequential);
+    let mut fixture = build_fixture(1, 50, TransferIdOrder::Sequential);
     let (chunk, ids) = fixture.chunks[0].clone();
     fixture.journal.seal(&chunk, &ids).unwrap();
-    assert_eq!(fixture.journal.chunks(), 1);
+    assert_eq!(fixture.journal.sealed_chunk_count(), 1);
     let mut other = chunk.clone();
     other.records[5].amount = Amount::new(1);
     assert!(matches!(fixture.journal.seal(&other, &ids), Err(JournalError::OutOfOrder { number: 0, .. })));
-    fixture.bank.chunk();
-    let (late, late_ids) = fixture.bank.chunk();
+    fixture.bank.generate_chunk();
+    let (late, late_ids) = fixture.bank.generate_chunk();
     assert!(matches!(
         fixture.journal.seal(&late, &late_ids),
         Err(JournalError::OutOfOrder { number: 2, .. })
@@ -241,9 +248,9 @@ fn sealing_is_idempotent_and_must_be_in_order() {
 
 /// Asserts the post-crash invariant: every sealed chunk is present, intact and indexed.
 fn check_after_crash(journal: &Journal, chunks: &[(Chunk, Vec<AccountId>)], sealed: u32) {
-    assert!(journal.chunks() >= sealed, "sealed chunks must survive");
-    assert_eq!(journal.corruption().len(), 0, "{:?}", journal.corruption());
-    for (chunk, _) in &chunks[..wide(journal.chunks())] {
+    assert!(journal.sealed_chunk_count() >= sealed, "sealed chunks must survive");
+    assert_eq!(journal.corruption_errors().len(), 0, "{:?}", journal.corruption_errors());
+    for (chunk, _) in &chunks[..u32_to_usize(journal.sealed_chunk_count())] {
         journal.verify_segment(chunk.number).unwrap();
         let record = &chunk.records[3];
         assert_eq!(journal.find_transfer(record.id).unwrap().map(|found| found.record), Some(*record));
@@ -251,33 +258,33 @@ fn check_after_crash(journal: &Journal, chunks: &[(Chunk, Vec<AccountId>)], seal
 }
 
 /// Flips a bit at a relative offset (in per mille) in the file with this suffix.
-fn flip(disk: &MemoryDisk, suffix: &str, permille: u64) {
-    let names = disk.list(Path::new(DIRECTORY)).unwrap();
+fn flip_bit_in_file(disk: &MemoryDisk, suffix: &str, permille: u64) {
+    let names = disk.list(Path::new(JOURNAL_DIRECTORY)).unwrap();
     let name = names.iter().find(|name| name.ends_with(suffix)).unwrap();
-    let path = Path::new(DIRECTORY).join(name);
+    let path = Path::new(JOURNAL_DIRECTORY).join(name);
     let size = disk.open(&path).unwrap().size().unwrap();
-    disk.flip(&path, size * permille / 1_000, 3);
+    disk.flip_bit(&path, size * permille / 1_000, 3);
 }
 
 /// Returns the file names of the index runs.
 fn run_files(disk: &MemoryDisk) -> Vec<String> {
-    let names = disk.list(Path::new(DIRECTORY)).unwrap();
+    let names = disk.list(Path::new(JOURNAL_DIRECTORY)).unwrap();
     names.into_iter().filter(|name| name.contains(".run")).collect()
 }
 
 fn segment_file_name(journal: &Journal, number: u32) -> String {
-    crate::segment::file_name(number, &journal.segment_hashes()[wide(number)].1)
+    crate::segment::file_name(number, &journal.segment_hashes()[u32_to_usize(number)].1)
 }
 
 #[test]
 fn corrupt_block_does_not_hide_other_blocks() {
-    let fixture = fixture(3, 40, Ids::Sequential);
-    flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
+    let fixture = build_fixture(3, 40, TransferIdOrder::Sequential);
+    flip_bit_in_file(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     let journal = open(&fixture.disk);
-    assert_eq!(journal.corruption().len(), 0, "blocks are checked when they are read");
+    assert_eq!(journal.corruption_errors().len(), 0, "blocks are checked when they are read");
     assert!(journal.verify_segment(0).is_ok() && journal.verify_segment(1).is_err());
     let all = AccountFilter { debits: true, credits: true, limit: u32::MAX, ..AccountFilter::default() };
-    let statement = fixture.statement(5);
+    let statement = fixture.expected_statement(5);
     for reversed in [false, true] {
         let filter = AccountFilter { reversed, ..all };
         let results: Vec<_> = journal.account_transfers(AccountSlot::new(5), Some(2), &filter).collect();
@@ -295,8 +302,8 @@ fn corrupt_block_does_not_hide_other_blocks() {
         assert!(lines.last().unwrap().0.number.get() / 65_536 == if reversed { 0 } else { 2 });
     }
     for results in [
-        journal.records(RecordNumber::ZERO).collect::<Vec<_>>(),
-        journal.records(RecordNumber::ZERO).rev().collect(),
+        journal.records_from(RecordNumber::ZERO).collect::<Vec<_>>(),
+        journal.records_from(RecordNumber::ZERO).rev().collect(),
     ] {
         assert_eq!(results.iter().flatten().count(), 3 * CHUNK_RECORDS - BLOCK_RECORDS);
         assert_eq!(results.len(), 3 * CHUNK_RECORDS - BLOCK_RECORDS + 1);
@@ -305,11 +312,11 @@ fn corrupt_block_does_not_hide_other_blocks() {
 
 #[test]
 fn missing_segment_is_reported_and_others_remain_readable() {
-    let fixture = fixture(3, 40, Ids::Sequential);
-    fixture.disk.remove(&Path::new(DIRECTORY).join(segment_file_name(&fixture.journal, 1))).unwrap();
+    let fixture = build_fixture(3, 40, TransferIdOrder::Sequential);
+    fixture.disk.remove(&Path::new(JOURNAL_DIRECTORY).join(segment_file_name(&fixture.journal, 1))).unwrap();
     let journal = open(&fixture.disk);
-    assert!(matches!(journal.corruption()[..], [JournalError::Missing { number: 1, .. }]));
-    let statement = fixture.statement(5);
+    assert!(matches!(journal.corruption_errors()[..], [JournalError::Missing { number: 1, .. }]));
+    let statement = fixture.expected_statement(5);
     let filter = AccountFilter { debits: true, credits: true, limit: u32::MAX, ..AccountFilter::default() };
     for reversed in [false, true] {
         let filter = AccountFilter { reversed, ..filter };
@@ -332,27 +339,30 @@ fn missing_segment_is_reported_and_others_remain_readable() {
 
 #[test]
 fn index_runs_are_rebuilt_from_segments() {
-    let fixture = fixture(2, 40, Ids::Random);
+    let fixture = build_fixture(2, 40, TransferIdOrder::Random);
     let ids: Vec<TransferId> = fixture.records().step_by(53).map(|(_, record, _)| record.id).collect();
     let expected = fixture.journal.find_transfers(&ids).unwrap();
     // A missing run is rebuilt on open.
-    fixture.disk.remove(&Path::new(DIRECTORY).join("00000000-00000000.run")).unwrap();
+    fixture.disk.remove(&Path::new(JOURNAL_DIRECTORY).join("00000000-00000000.run")).unwrap();
     assert_eq!(open(&fixture.disk).find_transfers(&ids).unwrap(), expected);
     // So is a run whose directory is corrupt.
-    flip(&fixture.disk, "00000001-00000001.run", 999);
+    flip_bit_in_file(&fixture.disk, "00000001-00000001.run", 999);
     assert_eq!(open(&fixture.disk).find_transfers(&ids).unwrap(), expected);
     // A run with a corrupt block is rebuilt by a read that needs the block, and also by a repair.
-    flip(&fixture.disk, "00000000-00000000.run", 300);
+    flip_bit_in_file(&fixture.disk, "00000000-00000000.run", 300);
     let journal = open(&fixture.disk);
     assert_eq!(journal.find_transfers(&ids).unwrap(), expected);
     assert!(matches!(
         journal.take_repaired()[..],
-        [JournalError::Corrupt { section: Section::Block(_), .. }]
+        [JournalError::Corrupt { section: FileSection::Block(_), .. }]
     ));
     assert_eq!((journal.take_repaired().len(), journal.verify_index().len()), (0, 0));
-    flip(&fixture.disk, "00000000-00000000.run", 300);
+    flip_bit_in_file(&fixture.disk, "00000000-00000000.run", 300);
     let journal = open(&fixture.disk);
-    assert!(matches!(journal.verify_index()[..], [JournalError::Corrupt { section: Section::Block(_), .. }]));
+    assert!(matches!(
+        journal.verify_index()[..],
+        [JournalError::Corrupt { section: FileSection::Block(_), .. }]
+    ));
     assert_eq!(journal.repair_index().unwrap(), 1);
     assert_eq!(journal.verify_index().len(), 0);
     assert_eq!(journal.find_transfers(&ids).unwrap(), expected);
@@ -362,7 +372,7 @@ fn index_runs_are_rebuilt_from_segments() {
 
 #[test]
 fn merging_changes_no_result() {
-    let fixture = fixture(9, 40, Ids::Random);
+    let fixture = build_fixture(9, 40, TransferIdOrder::Random);
     let ids: Vec<TransferId> = fixture.records().step_by(5_003).map(|(_, record, _)| record.id).collect();
     let expected = fixture.journal.find_transfers(&ids).unwrap();
     assert!(fixture.journal.merge_once(7).unwrap(), "runs that cannot be merged yet share a filter");
@@ -379,27 +389,27 @@ fn merging_changes_no_result() {
 
 #[test]
 fn archived_segment_remains_readable() {
-    let fixture = fixture(2, 40, Ids::Sequential);
+    let fixture = build_fixture(2, 40, TransferIdOrder::Sequential);
     let name = segment_file_name(&fixture.journal, 0);
-    let directory = Path::new(DIRECTORY);
+    let directory = Path::new(JOURNAL_DIRECTORY);
     fixture.disk.create_dir(&directory.join("archive")).unwrap();
     fixture.disk.rename(&directory.join(&name), &directory.join("archive").join(&name)).unwrap();
     let journal = open(&fixture.disk);
-    assert_eq!(journal.corruption().len(), 0);
-    assert_eq!(journal.record(RecordNumber::new(9)).unwrap(), fixture.chunks[0].0.records[9]);
+    assert_eq!(journal.corruption_errors().len(), 0);
+    assert_eq!(journal.read_record(RecordNumber::new(9)).unwrap(), fixture.chunks[0].0.records[9]);
     journal.verify_segment(0).unwrap();
 }
 
 #[test]
 fn lost_segment_is_restored_by_sealing_or_from_a_replica() {
-    let fixture = fixture(3, 40, Ids::Random);
+    let fixture = build_fixture(3, 40, TransferIdOrder::Random);
     let other = open(&fixture.disk);
     let (hash, bytes) = other.read_segment(1).unwrap();
-    let path = Path::new(DIRECTORY).join(segment_file_name(&fixture.journal, 1));
+    let path = Path::new(JOURNAL_DIRECTORY).join(segment_file_name(&fixture.journal, 1));
     let lost = fixture.chunks[1].0.records[3];
     for from_replica in [false, true] {
         fixture.disk.remove(&path).unwrap();
-        fixture.disk.remove(&Path::new(DIRECTORY).join("00000001-00000001.run")).unwrap();
+        fixture.disk.remove(&Path::new(JOURNAL_DIRECTORY).join("00000001-00000001.run")).unwrap();
         let journal = open(&fixture.disk);
         assert!(journal.find_transfer(lost.id).is_err());
         if from_replica {
@@ -431,41 +441,41 @@ fn lost_segment_is_restored_by_sealing_or_from_a_replica() {
 
 #[test]
 fn corrupt_block_is_repaired_from_a_replica() {
-    let fixture = fixture(2, 40, Ids::Sequential);
+    let fixture = build_fixture(2, 40, TransferIdOrder::Sequential);
     let (hash, bytes) = fixture.journal.read_segment(1).unwrap();
-    flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
+    flip_bit_in_file(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     let journal = open(&fixture.disk);
     assert!(journal.read_segment(1).is_err(), "a corrupt segment is not served");
     journal.install_segment(1, &hash, &bytes).unwrap();
     check_after_crash(&journal, &fixture.chunks, 2);
-    assert_eq!(journal.records(RecordNumber::ZERO).map(Result::unwrap).count(), 2 * CHUNK_RECORDS);
+    assert_eq!(journal.records_from(RecordNumber::ZERO).map(Result::unwrap).count(), 2 * CHUNK_RECORDS);
 }
 
 #[test]
 fn full_disk_leaves_no_temp_file_and_sealing_resumes() {
-    let fixture = fixture(1, 40, Ids::Sequential);
+    let fixture = build_fixture(1, 40, TransferIdOrder::Sequential);
     let mut bank = fixture.bank;
-    let (chunk, ids) = bank.chunk();
+    let (chunk, ids) = bank.generate_chunk();
     fixture.disk.set_capacity(Some(fixture.disk.used_bytes() + 100_000));
     let error = fixture.journal.seal(&chunk, &ids).unwrap_err();
     assert!(error.is_full(), "{error}");
-    assert_eq!(fixture.disk.list(Path::new(DIRECTORY)).unwrap().len(), 2, "one segment and its run");
+    assert_eq!(fixture.disk.list(Path::new(JOURNAL_DIRECTORY)).unwrap().len(), 2, "one segment and its run");
     fixture.disk.set_capacity(None);
     fixture.journal.seal(&chunk, &ids).unwrap();
-    assert_eq!(open(&fixture.disk).chunks(), 2);
+    assert_eq!(open(&fixture.disk).sealed_chunk_count(), 2);
 }
 
 #[test]
 fn newer_segment_format_fails_the_open() {
-    let fixture = fixture(1, 40, Ids::Sequential);
+    let fixture = build_fixture(1, 40, TransferIdOrder::Sequential);
     let (_, mut bytes) = fixture.journal.read_segment(0).unwrap();
     let trailer = bytes.len() - 32;
     bytes[trailer + 12] = 9;
     let sum = crc32c::crc32c(&bytes[trailer..trailer + 16]);
     bytes[trailer + 16..trailer + 20].copy_from_slice(&sum.to_le_bytes());
-    let path = Path::new(DIRECTORY).join(segment_file_name(&fixture.journal, 0));
+    let path = Path::new(JOURNAL_DIRECTORY).join(segment_file_name(&fixture.journal, 0));
     fixture.disk.open(&path).unwrap().write_at(&bytes, 0).unwrap();
-    let opened = Journal::open(Arc::new(fixture.disk.clone()), Path::new(DIRECTORY));
+    let opened = Journal::open(Arc::new(fixture.disk.clone()), Path::new(JOURNAL_DIRECTORY));
     assert!(matches!(opened, Err(JournalError::UnsupportedFormat { found: 9, .. })));
 }
 
@@ -473,7 +483,7 @@ fn newer_segment_format_fails_the_open() {
 fn record_roots_are_persisted_rebuilt_and_verified() {
     use fen_proof::TreeHash;
     use zerocopy::IntoBytes as _;
-    let fixture = fixture(2, 40, Ids::Random);
+    let fixture = build_fixture(2, 40, TransferIdOrder::Random);
     let leaves =
         |chunk: &Chunk| chunk.records.iter().map(|record| TreeHash::leaf(record.as_bytes())).collect();
     let expected = [0, 1]
@@ -483,15 +493,15 @@ fn record_roots_are_persisted_rebuilt_and_verified() {
     let reopened = open(&fixture.disk);
     assert_eq!(reopened.verify_record_roots().len(), 0);
     // Reading a cached root does not detect a corrupt block, but verification does.
-    flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
+    flip_bit_in_file(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     let journal = open(&fixture.disk);
     assert_eq!(journal.record_root(1).unwrap(), expected[1]);
     assert!(matches!(journal.verify_record_roots()[..], [JournalError::Corrupt { .. }]));
-    flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
+    flip_bit_in_file(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     // The roots file is rebuilt if it is corrupt or missing.
-    flip(&fixture.disk, "roots", 500);
+    flip_bit_in_file(&fixture.disk, "roots", 500);
     assert_eq!(open(&fixture.disk).record_root(0).unwrap(), expected[0]);
-    fixture.disk.remove(&Path::new(DIRECTORY).join("roots")).unwrap();
+    fixture.disk.remove(&Path::new(JOURNAL_DIRECTORY).join("roots")).unwrap();
     let journal = open(&fixture.disk);
     assert_eq!(journal.record_root(1).unwrap(), expected[1]);
     assert!(matches!(journal.record_root(2), Err(JournalError::NotSealed { .. })));
@@ -499,35 +509,40 @@ fn record_roots_are_persisted_rebuilt_and_verified() {
     journal.persist_record_roots().unwrap();
     let mut chunk = fixture.chunks[1].0.clone();
     chunk.records[7].amount = Amount::new(chunk.records[7].amount.get() + 1);
-    fixture.disk.remove(&Path::new(DIRECTORY).join(segment_file_name(&fixture.journal, 1))).unwrap();
+    fixture.disk.remove(&Path::new(JOURNAL_DIRECTORY).join(segment_file_name(&fixture.journal, 1))).unwrap();
     let journal = open(&fixture.disk);
     let bytes = encode(&chunk, &fixture.chunks[1].1);
-    journal.install_segment(1, &SegmentHash::of(&bytes), &bytes).unwrap();
+    journal.install_segment(1, &SegmentHash::compute(&bytes), &bytes).unwrap();
     assert_ne!(journal.record_root(1).unwrap(), expected[1]);
     assert!(matches!(journal.verify_record_roots()[..], [JournalError::HistoryMismatch { number: 1 }]));
 }
 
 #[test]
 fn only_old_and_intact_segments_are_archived() {
-    let fixture = fixture(2, 20, Ids::Sequential);
+    let fixture = build_fixture(2, 20, TransferIdOrder::Sequential);
     let last = fixture.chunks[0].0.records[CHUNK_RECORDS - 1].timestamp;
     assert_eq!(fixture.journal.archive_segment(0, last).unwrap(), ArchiveOutcome::TooNew);
     let after = Timestamp::new(last.get() + 1);
     assert_eq!(fixture.journal.archive_segment(0, after).unwrap(), ArchiveOutcome::Moved);
     assert_eq!(fixture.journal.archive_segment(1, after).unwrap(), ArchiveOutcome::TooNew);
-    flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
+    flip_bit_in_file(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     let journal = open(&fixture.disk);
     assert!(matches!(journal.archive_segment(1, Timestamp::MAX), Err(JournalError::Corrupt { .. })));
-    assert!(fixture.disk.list(Path::new(DIRECTORY)).unwrap().contains(&segment_file_name(&journal, 1)));
+    assert!(
+        fixture.disk.list(Path::new(JOURNAL_DIRECTORY)).unwrap().contains(&segment_file_name(&journal, 1))
+    );
     // With the archive unavailable, its segments are reported as missing and the rest is still readable.
-    fixture.disk.remove(&Path::new(DIRECTORY).join("archive").join(segment_file_name(&journal, 0))).unwrap();
+    fixture
+        .disk
+        .remove(&Path::new(JOURNAL_DIRECTORY).join("archive").join(segment_file_name(&journal, 0)))
+        .unwrap();
     let journal = open(&fixture.disk);
-    let [JournalError::Missing { number: 0, .. }] = &journal.corruption()[..] else {
+    let [JournalError::Missing { number: 0, .. }] = &journal.corruption_errors()[..] else {
         panic!("expected segment 0 to be missing")
     };
-    assert!(journal.corruption()[0].to_string().contains("archive"));
+    assert!(journal.corruption_errors()[0].to_string().contains("archive"));
     assert_eq!(
-        journal.record(RecordNumber::new(CHUNK_RECORDS as u64)).unwrap(),
+        journal.read_record(RecordNumber::new(CHUNK_RECORDS as u64)).unwrap(),
         fixture.chunks[1].0.records[0]
     );
 }

@@ -2,10 +2,10 @@
 //! the ids; opening balance pages hold the balances and the blocks with each account's entries. They are
 //! separate because reading a record needs only ids, while a statement needs one account's opening balance.
 
-use super::bits::{Cursor, Malformed, from_halves, high_half, low_half, narrow, wide};
-use super::columns::{Columns, encode_columns};
-use super::section::{SectionBody, SectionFile, seal};
-use super::{BLOCKS, JournalError, PAGE_ACCOUNTS, Section};
+use super::bits::{ByteCursor, MalformedError, from_halves, high_half, low_half, u32_to_usize, usize_to_u32};
+use super::columns::{SectionColumns, encode_columns};
+use super::section::{SectionBody, SectionReadContext, seal};
+use super::{BLOCKS_PER_SEGMENT, FileSection, JournalError, PAGE_ACCOUNTS};
 use fen_book::{AccountId, AccountSlot, Amount, Balances, OpeningBalance};
 use std::ops::Range;
 
@@ -111,7 +111,7 @@ pub(crate) struct AccountRow<'a> {
     pub(crate) blocks: &'a [u8],
 }
 
-const SLOT: usize = 0;
+const SLOT_COLUMN: usize = 0;
 const ID_MINUS_SLOT: usize = 1;
 const ID_HIGH: usize = 2;
 
@@ -122,16 +122,16 @@ pub(crate) fn encode_account_page(accounts: &[AccountRow<'_>], number: u32, segm
     let mut columns = [[0u64; PAGE_ACCOUNTS]; 3];
     for (row, account) in accounts.iter().enumerate() {
         let slot = u64::from(account.touch.slot.get());
-        columns[SLOT][row] = slot;
+        columns[SLOT_COLUMN][row] = slot;
         columns[ID_MINUS_SLOT][row] = low_half(account.id.get()).wrapping_sub(slot);
         columns[ID_HIGH][row] = high_half(account.id.get());
     }
     encode_columns(&columns.each_ref().map(|column| &column[..accounts.len()]), out);
-    seal(Section::AccountPage(number), segment, start, out);
+    seal(FileSection::AccountPage(number), segment, start, out);
 }
 
 const PREVIOUS_DISTANCE: usize = 0;
-const BALANCES: usize = 1;
+const FIRST_BALANCE_COLUMN: usize = 1;
 const BLOCK_COUNT: usize = 9;
 const OPENING_COLUMNS: usize = 10;
 
@@ -166,10 +166,10 @@ impl OpeningRows {
                 opening.credits_posted,
             ];
             for (index, balance) in balances.iter().enumerate() {
-                self.values[BALANCES + 2 * index][row] = low_half(balance.get());
-                self.values[BALANCES + 2 * index + 1][row] = high_half(balance.get());
+                self.values[FIRST_BALANCE_COLUMN + 2 * index][row] = low_half(balance.get());
+                self.values[FIRST_BALANCE_COLUMN + 2 * index + 1][row] = high_half(balance.get());
             }
-            self.values[BLOCK_COUNT][row] = u64::from(narrow(account.blocks.len()));
+            self.values[BLOCK_COUNT][row] = u64::from(usize_to_u32(account.blocks.len()));
         }
         let columns: [&[u64]; OPENING_COLUMNS] =
             std::array::from_fn(|column| &self.values[column][..accounts.len()]);
@@ -177,7 +177,7 @@ impl OpeningRows {
         for account in accounts {
             BlockSet::encode(account.blocks, out);
         }
-        seal(Section::OpeningPage(number), segment, start, out);
+        seal(FileSection::OpeningPage(number), segment, start, out);
     }
 }
 
@@ -196,26 +196,27 @@ fn chunks_back(segment: u32, previous: u32) -> u64 {
 /// A decoded account page.
 pub(crate) struct AccountPage {
     body: SectionBody,
-    columns: Columns<3>,
+    columns: SectionColumns<3>,
     count: usize,
 }
 
 impl AccountPage {
     pub(crate) fn read(
-        source: &SectionFile<'_>,
+        source: &SectionReadContext<'_>,
         number: u32,
         count: usize,
         range: &Range<u64>,
     ) -> Result<Self, JournalError> {
-        let part = Section::AccountPage(number);
+        let part = FileSection::AccountPage(number);
         let body = source.read(part, range)?;
-        let columns = Columns::parse(&mut Cursor::new(body.bytes(), body.end()), count)
-            .map_err(|malformed| source.malformed(part, range.start, malformed))?;
+        let columns =
+            SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), count)
+                .map_err(|malformed| source.malformed_error(part, range.start, malformed))?;
         Ok(Self { body, columns, count })
     }
 
     fn slot_value(&self, row: usize) -> u64 {
-        self.columns.get(self.body.bytes(), SLOT, row)
+        self.columns.get(self.body.bytes(), SLOT_COLUMN, row)
     }
 
     pub(crate) fn slot(&self, row: usize) -> AccountSlot {
@@ -230,7 +231,7 @@ impl AccountPage {
     }
 
     /// Returns the row of an account.
-    pub(crate) fn row_of(&self, slot: AccountSlot) -> Option<usize> {
+    pub(crate) fn row_with_slot(&self, slot: AccountSlot) -> Option<usize> {
         let target = u64::from(slot.get());
         let (mut low, mut high) = (0, self.count);
         while low < high {
@@ -253,30 +254,34 @@ impl AccountPage {
 /// A decoded page of opening balances.
 pub(crate) struct OpeningPage {
     body: SectionBody,
-    columns: Columns<OPENING_COLUMNS>,
+    columns: SectionColumns<OPENING_COLUMNS>,
     blocks_offset: usize,
     count: usize,
 }
 
 impl OpeningPage {
     pub(crate) fn read(
-        source: &SectionFile<'_>,
+        source: &SectionReadContext<'_>,
         number: u32,
         count: usize,
         range: &Range<u64>,
     ) -> Result<Self, JournalError> {
-        let part = Section::OpeningPage(number);
+        let part = FileSection::OpeningPage(number);
         let body = source.read(part, range)?;
-        Self::parse(body, count).map_err(|malformed| source.malformed(part, range.start, malformed))
+        Self::parse(body, count).map_err(|malformed| source.malformed_error(part, range.start, malformed))
     }
 
-    fn parse(body: SectionBody, count: usize) -> Result<Self, Malformed> {
-        let mut cursor = Cursor::new(body.bytes(), body.end());
-        let columns = Columns::parse(&mut cursor, count)?;
+    fn parse(body: SectionBody, count: usize) -> Result<Self, MalformedError> {
+        let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
+        let columns = SectionColumns::parse(&mut cursor, count)?;
         let blocks_offset = cursor.offset();
         let page = Self { body, columns, blocks_offset, count };
         let end = page.blocks_start(count);
-        if end == page.body.end() { Ok(page) } else { Err(Malformed { offset: blocks_offset }) }
+        if end == page.body.unpadded_length() {
+            Ok(page)
+        } else {
+            Err(MalformedError { offset: blocks_offset })
+        }
     }
 
     fn block_count(&self, row: usize) -> u64 {
@@ -291,10 +296,10 @@ impl OpeningPage {
     }
 
     /// Returns the account's balances before the segment.
-    pub(crate) fn opening(&self, row: usize) -> Balances {
+    pub(crate) fn opening_balances(&self, row: usize) -> Balances {
         let bytes = self.body.bytes();
         let balance = |index: usize| {
-            let column = BALANCES + 2 * index;
+            let column = FIRST_BALANCE_COLUMN + 2 * index;
             Amount::new(from_halves(
                 self.columns.get(bytes, column, row),
                 self.columns.get(bytes, column + 1, row),
@@ -309,9 +314,9 @@ impl OpeningPage {
     }
 
     /// Returns the account's opening balances, the distance to its previous segment, and its blocks.
-    pub(crate) fn touch(&self, row: usize) -> (Balances, u64, BlockSet) {
+    pub(crate) fn decode_row(&self, row: usize) -> (Balances, u64, BlockSet) {
         let bytes = self.body.bytes();
-        let opening = self.opening(row);
+        let opening = self.opening_balances(row);
         let start = self.blocks_start(row);
         let end = start + BlockSet::encoded_len(self.block_count(row));
         let blocks = BlockSet::decode(bytes.get(start..end).unwrap_or_default());
@@ -321,14 +326,14 @@ impl OpeningPage {
 
 /// Returns the number of accounts on page `number` of a dictionary with `total` accounts.
 pub(crate) fn page_rows(total: u32, number: u32) -> usize {
-    wide(total).saturating_sub(wide(number) * PAGE_ACCOUNTS).min(PAGE_ACCOUNTS)
+    u32_to_usize(total).saturating_sub(u32_to_usize(number) * PAGE_ACCOUNTS).min(PAGE_ACCOUNTS)
 }
 
 /// Returns the page and row of a reference.
 #[inline]
 pub(crate) fn page_and_row(reference: u32) -> (u32, usize) {
-    let reference = wide(reference);
-    (narrow(reference / PAGE_ACCOUNTS), reference % PAGE_ACCOUNTS)
+    let reference = u32_to_usize(reference);
+    (usize_to_u32(reference / PAGE_ACCOUNTS), reference % PAGE_ACCOUNTS)
 }
 
-const _: () = assert!(BLOCKS == 256, "a block number must fit in one byte");
+const _: () = assert!(BLOCKS_PER_SEGMENT == 256, "a block number must fit in one byte");

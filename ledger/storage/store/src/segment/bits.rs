@@ -1,28 +1,28 @@
 //! Integer encodings (fixed-width bit packing and varints) and the cursor that decodes them.
 //!
 //! **Invariants.** Reading never panics and never reads outside its part, on any input. A buffer of packed
-//! values ends in [`SLACK`] padding bytes, so that one unaligned 16-byte load can read any value of up to 64
+//! values ends in [`PADDING_BYTES`] padding bytes, so that one unaligned 16-byte load can read any value of up to 64
 //! bits.
 
 /// The number of zero bytes appended to every part in memory (not on disk).
-pub(crate) const SLACK: usize = 16;
+pub(crate) const PADDING_BYTES: usize = 16;
 
 /// A decoding error and its location in the part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Malformed {
+pub(crate) struct MalformedError {
     /// The byte offset from the start of the part.
     pub(crate) offset: usize,
 }
 
 /// Converts a count or position to an index.
 #[inline]
-pub(crate) fn wide(value: u32) -> usize {
+pub(crate) fn u32_to_usize(value: u32) -> usize {
     usize::try_from(value).expect("a 32-bit index must fit in usize")
 }
 
 /// Converts an index to the 32 bits that the formats store.
 #[inline]
-pub(crate) fn narrow(value: usize) -> u32 {
+pub(crate) fn usize_to_u32(value: usize) -> u32 {
     u32::try_from(value).expect("all counts in a segment are below 2^32")
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn from_halves(low: u64, high: u64) -> u128 {
 
 /// Returns a mask of the lowest `width` bits. `width` is at most 64.
 #[inline]
-pub(crate) fn mask(width: u32) -> u64 {
+pub(crate) fn low_bits_mask(width: u32) -> u64 {
     u64::MAX.checked_shr(64 - width.min(64)).unwrap_or(0)
 }
 
@@ -59,12 +59,12 @@ pub(crate) fn bit_width(value: u64) -> u32 {
 /// Returns the number of bytes needed for `count` values of `width` bits.
 #[inline]
 pub(crate) fn packed_bytes(count: usize, width: u32) -> usize {
-    (count * wide(width)).div_ceil(8)
+    (count * u32_to_usize(width)).div_ceil(8)
 }
 
 /// Appends the lowest `width` bits of each value, least significant first, without gaps.
-pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
-    let value_mask = mask(width);
+pub(crate) fn pack_bits(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
+    let value_mask = low_bits_mask(width);
     let (mut word, mut bits) = (0_u64, 0);
     for value in values {
         let value = value & value_mask;
@@ -76,22 +76,22 @@ pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<
             word = value.checked_shr(width - bits).unwrap_or(0);
         }
     }
-    out.extend_from_slice(&word.to_le_bytes()[..wide(bits.div_ceil(8))]);
+    out.extend_from_slice(&word.to_le_bytes()[..u32_to_usize(bits.div_ceil(8))]);
 }
 
 /// Returns value `index` of the sequence packed at `start`.
 #[inline]
-pub(crate) fn unpack(bytes: &[u8], start: usize, width: u32, index: usize) -> u64 {
-    let bit = index * wide(width);
+pub(crate) fn unpack_value(bytes: &[u8], start: usize, width: u32, index: usize) -> u64 {
+    let bit = index * u32_to_usize(width);
     let offset = start + bit / 8;
-    let shift = narrow(bit % 8);
+    let shift = usize_to_u32(bit % 8);
     let Some(rest) = bytes.get(offset..) else { return 0 };
     if width <= 56 {
         let Some(window) = rest.first_chunk::<8>() else { return 0 };
-        (u64::from_le_bytes(*window) >> shift) & mask(width)
+        (u64::from_le_bytes(*window) >> shift) & low_bits_mask(width)
     } else {
         let Some(window) = rest.first_chunk::<16>() else { return 0 };
-        low_half(u128::from_le_bytes(*window) >> shift) & mask(width)
+        low_half(u128::from_le_bytes(*window) >> shift) & low_bits_mask(width)
     }
 }
 
@@ -110,26 +110,26 @@ pub(crate) fn put_varint(mut value: u128, out: &mut Vec<u8>) {
 
 /// Zigzag-encodes a signed number (two's complement in a `u64`), so that small magnitudes become small
 /// unsigned values.
-pub(crate) fn zigzag(value: u64) -> u64 {
+pub(crate) fn zigzag_encode(value: u64) -> u64 {
     let sign = if value >> 63 == 1 { u64::MAX } else { 0 };
     (value << 1) ^ sign
 }
 
-/// The inverse of [`zigzag`].
-pub(crate) fn unzigzag(value: u64) -> u64 {
+/// The inverse of [`zigzag_encode`].
+pub(crate) fn zigzag_decode(value: u64) -> u64 {
     let sign = if value & 1 == 1 { u64::MAX } else { 0 };
     (value >> 1) ^ sign
 }
 
 /// Reads a part sequentially.
-pub(crate) struct Cursor<'a> {
+pub(crate) struct ByteCursor<'a> {
     bytes: &'a [u8],
     offset: usize,
     end: usize,
 }
 
-impl<'a> Cursor<'a> {
-    /// Creates a cursor over the first `end` bytes. The remainder is [`SLACK`].
+impl<'a> ByteCursor<'a> {
+    /// Creates a cursor over the first `end` bytes. The remainder is [`PADDING_BYTES`].
     pub(crate) fn new(bytes: &'a [u8], end: usize) -> Self {
         Self { bytes, offset: 0, end: end.min(bytes.len()) }
     }
@@ -145,41 +145,41 @@ impl<'a> Cursor<'a> {
     }
 
     /// Returns a decoding error at the current offset.
-    pub(crate) fn malformed(&self) -> Malformed {
-        Malformed { offset: self.offset }
+    pub(crate) fn malformed_error(&self) -> MalformedError {
+        MalformedError { offset: self.offset }
     }
 
     /// Reads the next byte.
-    pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
+    pub(crate) fn read_byte(&mut self) -> Result<u8, MalformedError> {
         let start = self.skip(1)?;
-        self.bytes.get(start).copied().ok_or(Malformed { offset: start })
+        self.bytes.get(start).copied().ok_or(MalformedError { offset: start })
     }
 
     /// Skips `length` bytes and returns their starting offset.
-    pub(crate) fn skip(&mut self, length: usize) -> Result<usize, Malformed> {
+    pub(crate) fn skip(&mut self, length: usize) -> Result<usize, MalformedError> {
         let start = self.offset;
         let end = start.checked_add(length).filter(|end| *end <= self.end);
-        self.offset = end.ok_or(Malformed { offset: start })?;
+        self.offset = end.ok_or(MalformedError { offset: start })?;
         Ok(start)
     }
 
     /// Reads the next four bytes as a number.
-    pub(crate) fn read_u32(&mut self) -> Result<u32, Malformed> {
+    pub(crate) fn read_u32(&mut self) -> Result<u32, MalformedError> {
         let start = self.skip(4)?;
         let window = self.bytes.get(start..).and_then(<[u8]>::first_chunk::<4>);
-        window.map(|bytes| u32::from_le_bytes(*bytes)).ok_or(Malformed { offset: start })
+        window.map(|bytes| u32::from_le_bytes(*bytes)).ok_or(MalformedError { offset: start })
     }
 
     /// Reads the next varint.
-    pub(crate) fn wide_varint(&mut self) -> Result<u128, Malformed> {
+    pub(crate) fn wide_varint(&mut self) -> Result<u128, MalformedError> {
         let start = self.offset;
         let mut value: u128 = 0;
         let mut shift = 0;
         loop {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             let part = u128::from(byte & 0x7f);
             if shift > 126 || (shift == 126 && part > 3) {
-                return Err(Malformed { offset: start });
+                return Err(MalformedError { offset: start });
             }
             value |= part << shift;
             if byte & 0x80 == 0 {
@@ -190,16 +190,16 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads the next varint, which must fit in 64 bits.
-    pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
+    pub(crate) fn read_varint(&mut self) -> Result<u64, MalformedError> {
         let start = self.offset;
-        u64::try_from(self.wide_varint()?).map_err(|_| Malformed { offset: start })
+        u64::try_from(self.wide_varint()?).map_err(|_| MalformedError { offset: start })
     }
 
     /// Reads the next varint, which must be at most `max`.
-    pub(crate) fn count(&mut self, max: usize) -> Result<usize, Malformed> {
+    pub(crate) fn read_bounded_count(&mut self, max: usize) -> Result<usize, MalformedError> {
         let start = self.offset;
-        let value = usize::try_from(self.varint()?).ok().filter(|value| *value <= max);
-        value.ok_or(Malformed { offset: start })
+        let value = usize::try_from(self.read_varint()?).ok().filter(|value| *value <= max);
+        value.ok_or(MalformedError { offset: start })
     }
 }
 
@@ -212,11 +212,11 @@ mod tests {
         #[test]
         fn packed_values_round_trip(values in prop::collection::vec(any::<u64>(), 1..300), width in 0u32..=64) {
             let mut bytes = Vec::new();
-            pack(values.iter().copied(), width, &mut bytes);
+            pack_bits(values.iter().copied(), width, &mut bytes);
             prop_assert_eq!(bytes.len(), packed_bytes(values.len(), width));
-            bytes.extend_from_slice(&[0xff; SLACK]);
+            bytes.extend_from_slice(&[0xff; PADDING_BYTES]);
             for (index, value) in values.iter().enumerate() {
-                prop_assert_eq!(unpack(&bytes, 0, width, index), value & mask(width));
+                prop_assert_eq!(unpack_value(&bytes, 0, width, index), value & low_bits_mask(width));
             }
         }
 
@@ -224,15 +224,15 @@ mod tests {
         fn varints_round_trip(value: u128, signed: i64) {
             let mut bytes = Vec::new();
             put_varint(value, &mut bytes);
-            let mut cursor = Cursor::new(&bytes, bytes.len());
+            let mut cursor = ByteCursor::new(&bytes, bytes.len());
             prop_assert_eq!(cursor.wide_varint(), Ok(value));
             prop_assert_eq!(cursor.offset(), bytes.len());
-            prop_assert_eq!(unzigzag(zigzag(signed.cast_unsigned())), signed.cast_unsigned());
+            prop_assert_eq!(zigzag_decode(zigzag_encode(signed.cast_unsigned())), signed.cast_unsigned());
         }
 
         #[test]
         fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
-            let mut cursor = Cursor::new(&bytes, bytes.len());
+            let mut cursor = ByteCursor::new(&bytes, bytes.len());
             while cursor.wide_varint().is_ok() {}
             prop_assert!(cursor.offset() <= bytes.len());
         }

@@ -13,12 +13,12 @@
 //! account dictionary. The last two columns hold the amount that a partial post released in addition to what
 //! it posted.
 
-use super::bits::{SLACK, from_halves, high_half, low_half, wide};
+use super::bits::{PADDING_BYTES, from_halves, high_half, low_half, u32_to_usize};
 use super::column::Column;
-use super::columns::{Columns, encode_compressible};
+use super::columns::{SectionColumns, encode_compressible};
 use super::layout::GROUP_ROWS;
-use super::section::{CRC_BYTES, SectionFile, seal};
-use super::{BLOCK_RECORDS, Cursor, JournalError, Section, narrow};
+use super::section::{CRC_BYTES, SectionReadContext, seal};
+use super::{BLOCK_RECORDS, ByteCursor, FileSection, JournalError, usize_to_u32};
 use fen_book::{
     AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -40,7 +40,7 @@ pub(crate) mod field {
     pub(crate) const FLAGS: usize = 15;
     pub(crate) const TIMESTAMP: usize = 16;
     pub(crate) const RELEASED: usize = 17;
-    pub(crate) const COUNT: usize = 19;
+    pub(crate) const COLUMN_COUNT: usize = 19;
 }
 
 /// A column buffer is one cache line longer than a block. Otherwise, the values of a row would compete for the same
@@ -54,21 +54,21 @@ pub(crate) struct BlockRows {
 
 impl BlockRows {
     pub(crate) fn new() -> Self {
-        Self { values: vec![[0; COLUMN_STRIDE]; field::COUNT] }
+        Self { values: vec![[0; COLUMN_STRIDE]; field::COLUMN_COUNT] }
     }
 
-    fn put(&mut self, column: usize, row: usize, value: u128) {
+    fn set_128(&mut self, column: usize, row: usize, value: u128) {
         self.values[column][row] = low_half(value);
         self.values[column + 1][row] = high_half(value);
     }
 
     /// Fills one row. `references` are those of its debit and credit accounts.
-    pub(crate) fn set(&mut self, row: usize, record: &Transfer, references: [u32; 2], released: Amount) {
-        self.put(field::ID, row, record.id.get());
-        self.put(field::AMOUNT, row, record.amount.get());
-        self.put(field::PENDING_ID, row, record.pending_id.get());
-        self.put(field::USER_DATA_128, row, record.user_data_128);
-        self.put(field::RELEASED, row, released.get());
+    pub(crate) fn set_row(&mut self, row: usize, record: &Transfer, references: [u32; 2], released: Amount) {
+        self.set_128(field::ID, row, record.id.get());
+        self.set_128(field::AMOUNT, row, record.amount.get());
+        self.set_128(field::PENDING_ID, row, record.pending_id.get());
+        self.set_128(field::USER_DATA_128, row, record.user_data_128);
+        self.set_128(field::RELEASED, row, released.get());
         let narrow_fields = [
             (field::DEBIT, u64::from(references[0])),
             (field::CREDIT, u64::from(references[1])),
@@ -88,11 +88,11 @@ impl BlockRows {
     /// Encodes the block and returns the length of its head.
     pub(crate) fn encode(&self, number: u32, segment: u32, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
-        let columns: [&[u64]; field::COUNT] =
+        let columns: [&[u64]; field::COLUMN_COUNT] =
             std::array::from_fn(|column| &self.values[column][..BLOCK_RECORDS]);
         let unpacked = encode_compressible(&columns, out);
-        seal(Section::Block(number), segment, start, out);
-        let head = narrow(out.len() - start);
+        seal(FileSection::Block(number), segment, start, out);
+        let head = usize_to_u32(out.len() - start);
         if !unpacked.is_empty() {
             for (group, first) in (first_group(number)..).zip((0..BLOCK_RECORDS).step_by(GROUP_ROWS)) {
                 let start = out.len();
@@ -105,48 +105,48 @@ impl BlockRows {
                         *word = value.to_le_bytes();
                     }
                 }
-                seal(Section::Rows(group), segment, start, out);
+                seal(FileSection::Rows(group), segment, start, out);
             }
         }
         head
     }
 }
 
-const GROUPS: usize = BLOCK_RECORDS / GROUP_ROWS;
+const GROUPS_PER_BLOCK: usize = BLOCK_RECORDS / GROUP_ROWS;
 
 /// Returns a block's first group number. Groups are numbered across all blocks of a segment.
 fn first_group(block: u32) -> u32 {
-    block * narrow(GROUPS)
+    block * usize_to_u32(GROUPS_PER_BLOCK)
 }
 
 /// The location of a block in its file.
 #[derive(Clone, Debug)]
-pub(crate) struct Extent {
+pub(crate) struct BlockExtent {
     pub(crate) number: u32,
     pub(crate) bytes: Range<u64>,
     /// The size of the block's head in bytes.
     pub(crate) head: u32,
 }
 
-impl Extent {
+impl BlockExtent {
     fn length(&self) -> usize {
         usize::try_from(self.bytes.end.saturating_sub(self.bytes.start)).unwrap_or(0)
     }
 }
 
 /// A fully or partially read block.
-pub(crate) struct Block {
+pub(crate) struct RecordBlock {
     /// The bytes as laid out in the file. Ranges that were not read hold arbitrary data.
     bytes: Vec<u8>,
-    columns: Box<Columns<{ field::COUNT }>>,
+    columns: Box<SectionColumns<{ field::COLUMN_COUNT }>>,
     /// The size of a row group in bytes; zero if every column is packed.
     group_bytes: usize,
     /// A bitmap of the groups that were read.
     groups: u8,
 }
 
-const ALL_GROUPS: u8 = u8::MAX;
-const _: () = assert!(GROUPS == 8, "the group bitmap must fit in one byte");
+const ALL_GROUPS_MASK: u8 = u8::MAX;
+const _: () = assert!(GROUPS_PER_BLOCK == 8, "the group bitmap must fit in one byte");
 
 #[inline]
 fn narrow_32(value: u64) -> u32 {
@@ -158,35 +158,37 @@ fn narrow_16(value: u64) -> u16 {
     u16::try_from(value).unwrap_or(u16::MAX)
 }
 
-impl Block {
+impl RecordBlock {
     /// Reads an entire block, reusing the memory of one that is no longer needed.
     pub(crate) fn read(
-        source: &SectionFile<'_>,
-        extent: &Extent,
+        source: &SectionReadContext<'_>,
+        extent: &BlockExtent,
         recycled: Option<Self>,
     ) -> Result<Self, JournalError> {
         let mut block = Self::read_prefix(source, extent, extent.length(), recycled)?;
-        block.check_groups(source, extent, 0..GROUPS)?;
+        block.check_groups(source, extent, 0..GROUPS_PER_BLOCK)?;
         Ok(block)
     }
 
     /// Like [`Block::read`], but reads only one account's rows and returns their indexes. For other rows,
     /// only the accounts may be accessed.
     pub(crate) fn read_rows_of(
-        source: &SectionFile<'_>,
-        extent: &Extent,
+        source: &SectionReadContext<'_>,
+        extent: &BlockExtent,
         reference: u32,
         recycled: Option<Self>,
     ) -> Result<(Self, Vec<usize>), JournalError> {
-        let mut block = Self::read_prefix(source, extent, wide(extent.head), recycled)?;
-        let rows = block.rows_of(reference);
+        let mut block = Self::read_prefix(source, extent, u32_to_usize(extent.head), recycled)?;
+        let rows = block.account_rows(reference);
         if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
             let groups = first / GROUP_ROWS..last / GROUP_ROWS + 1;
             if block.group_bytes > 0 {
-                let begin = wide(extent.head) + groups.start * block.group_bytes;
-                let end = wide(extent.head) + groups.end * block.group_bytes;
-                source
-                    .read_at(&mut block.bytes[begin..end], extent.bytes.start + u64::from(narrow(begin)))?;
+                let begin = u32_to_usize(extent.head) + groups.start * block.group_bytes;
+                let end = u32_to_usize(extent.head) + groups.end * block.group_bytes;
+                source.read_at(
+                    &mut block.bytes[begin..end],
+                    extent.bytes.start + u64::from(usize_to_u32(begin)),
+                )?;
             }
             block.check_groups(source, extent, groups)?;
         }
@@ -195,46 +197,47 @@ impl Block {
 
     /// Reads the first `length` bytes of a block, which must include its head.
     fn read_prefix(
-        source: &SectionFile<'_>,
-        extent: &Extent,
+        source: &SectionReadContext<'_>,
+        extent: &BlockExtent,
         length: usize,
         recycled: Option<Self>,
     ) -> Result<Self, JournalError> {
-        let (part, start, head) = (Section::Block(extent.number), extent.bytes.start, wide(extent.head));
+        let (part, start, head) =
+            (FileSection::Block(extent.number), extent.bytes.start, u32_to_usize(extent.head));
         let (mut bytes, mut columns) =
             recycled.map(|recycled| (recycled.bytes, recycled.columns)).unwrap_or_default();
-        if bytes.len() < extent.length() + SLACK {
-            bytes.resize(extent.length() + SLACK, 0);
+        if bytes.len() < extent.length() + PADDING_BYTES {
+            bytes.resize(extent.length() + PADDING_BYTES, 0);
         }
         source.read_at(&mut bytes[..length], start)?;
-        source.check(part, start, &bytes[..head])?;
-        let mut cursor = Cursor::new(&bytes, head - CRC_BYTES);
+        source.verify_checksum(part, start, &bytes[..head])?;
+        let mut cursor = ByteCursor::new(&bytes, head - CRC_BYTES);
         let row_bytes = columns
             .read(&mut cursor, BLOCK_RECORDS)
             .and_then(|()| columns.read_out_of_line(&mut cursor, head))
-            .map_err(|malformed| source.malformed(part, start, malformed))?;
+            .map_err(|malformed| source.malformed_error(part, start, malformed))?;
         let group_bytes = if row_bytes == 0 { 0 } else { GROUP_ROWS * row_bytes + CRC_BYTES };
         let has_accounts = [field::DEBIT, field::CREDIT]
             .iter()
             .all(|side| !matches!(columns.column(*side), Column::OutOfLine(_)));
-        if head + GROUPS * group_bytes != extent.length() || !has_accounts {
-            return Err(source.corrupt(part, start, "its layout is inconsistent"));
+        if head + GROUPS_PER_BLOCK * group_bytes != extent.length() || !has_accounts {
+            return Err(source.corruption_error(part, start, "its layout is inconsistent"));
         }
-        Ok(Self { bytes, columns, group_bytes, groups: if group_bytes == 0 { ALL_GROUPS } else { 0 } })
+        Ok(Self { bytes, columns, group_bytes, groups: if group_bytes == 0 { ALL_GROUPS_MASK } else { 0 } })
     }
 
     /// Verifies the checksums of row groups that were read.
     fn check_groups(
         &mut self,
-        source: &SectionFile<'_>,
-        extent: &Extent,
+        source: &SectionReadContext<'_>,
+        extent: &BlockExtent,
         groups: Range<usize>,
     ) -> Result<(), JournalError> {
         for group in groups.filter(|_| self.group_bytes > 0) {
-            let begin = wide(extent.head) + group * self.group_bytes;
-            let part = Section::Rows(first_group(extent.number) + narrow(group));
-            let start = extent.bytes.start + u64::from(narrow(begin));
-            source.check(part, start, &self.bytes[begin..begin + self.group_bytes])?;
+            let begin = u32_to_usize(extent.head) + group * self.group_bytes;
+            let part = FileSection::Rows(first_group(extent.number) + usize_to_u32(group));
+            let start = extent.bytes.start + u64::from(usize_to_u32(begin));
+            source.verify_checksum(part, start, &self.bytes[begin..begin + self.group_bytes])?;
             self.groups |= 1 << group;
         }
         Ok(())
@@ -242,7 +245,7 @@ impl Block {
 
     /// Returns whether every row was read.
     pub(crate) fn is_complete(&self) -> bool {
-        self.groups == ALL_GROUPS
+        self.groups == ALL_GROUPS_MASK
     }
 
     #[inline]
@@ -260,7 +263,7 @@ impl Block {
 
     /// Returns the references of a row's debit and credit accounts.
     #[inline]
-    pub(crate) fn references(&self, row: usize) -> [u32; 2] {
+    pub(crate) fn account_references(&self, row: usize) -> [u32; 2] {
         [narrow_32(self.get(field::DEBIT, row)), narrow_32(self.get(field::CREDIT, row))]
     }
 
@@ -297,7 +300,7 @@ impl Block {
 
     /// Returns the amount that a partial post released in addition to what it posted.
     #[inline]
-    pub(crate) fn released(&self, row: usize) -> Amount {
+    pub(crate) fn released_amount(&self, row: usize) -> Amount {
         Amount::new(self.get_128(field::RELEASED, row))
     }
 
@@ -308,7 +311,7 @@ impl Block {
 
     /// Builds the record, given the ids of its accounts.
     #[inline]
-    pub(crate) fn record(&self, row: usize, debit: AccountId, credit: AccountId) -> Transfer {
+    pub(crate) fn build_record(&self, row: usize, debit: AccountId, credit: AccountId) -> Transfer {
         Transfer {
             id: self.id(row),
             debit_account_id: debit,
@@ -327,7 +330,7 @@ impl Block {
     }
 
     /// Returns the rows whose debit or credit account is `reference`, in ascending order.
-    pub(crate) fn rows_of(&self, reference: u32) -> Vec<usize> {
+    pub(crate) fn account_rows(&self, reference: u32) -> Vec<usize> {
         let target = u64::from(reference);
         let mut marks = [0u64; BLOCK_RECORDS / 64];
         for column in [field::DEBIT, field::CREDIT] {
@@ -337,7 +340,7 @@ impl Block {
         for (first, word) in (0..BLOCK_RECORDS).step_by(64).zip(marks) {
             let mut rest = word;
             while rest != 0 {
-                rows.push(first + wide(rest.trailing_zeros()));
+                rows.push(first + u32_to_usize(rest.trailing_zeros()));
                 rest &= rest - 1;
             }
         }
@@ -345,7 +348,7 @@ impl Block {
     }
 
     /// Returns all values of a column. Every row must have been read.
-    pub(crate) fn values(&self, column: usize) -> [u64; BLOCK_RECORDS] {
+    pub(crate) fn column_values(&self, column: usize) -> [u64; BLOCK_RECORDS] {
         assert!(self.is_complete(), "a row must be read before it is accessed");
         let mut values = [0; BLOCK_RECORDS];
         self.columns.column(column).fill(&self.bytes, &mut values);

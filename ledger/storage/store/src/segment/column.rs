@@ -14,8 +14,8 @@
 //! on the values.
 
 use super::bits::{
-    Cursor, Malformed, bit_width, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide,
-    zigzag,
+    ByteCursor, MalformedError, bit_width, low_bits_mask, pack_bits, packed_bytes, put_varint, u32_to_usize,
+    unpack_value, usize_to_u32, zigzag_decode, zigzag_encode,
 };
 use super::layout::GROUP_ROWS;
 use super::section::CRC_BYTES;
@@ -29,9 +29,9 @@ const EXCEPTIONS_MAX: usize = 255;
 /// The size of an exception: its index and an eight-byte value.
 const EXCEPTION_BYTES: usize = 9;
 
-const CONSTANT: u8 = 0;
-const LINEAR: u8 = 1;
-const DICTIONARY: u8 = 2;
+const CONSTANT_TAG: u8 = 0;
+const LINEAR_TAG: u8 = 1;
+const DICTIONARY_TAG: u8 = 2;
 
 /// The offsets of a column's parts within its section. It borrows nothing, so it can be stored alongside the
 /// buffer.
@@ -40,9 +40,9 @@ pub(crate) enum Column {
     /// The constant encoding; see the module documentation.
     Constant(u64),
     /// The linear encoding; see the module documentation.
-    Linear(Linear),
+    Linear(LinearLayout),
     /// The dictionary encoding; see the module documentation.
-    Dictionary(Dictionary),
+    Dictionary(DictionaryLayout),
     /// Uncompressed values stored out of line; see the module documentation.
     OutOfLine(OutOfLine),
 }
@@ -64,9 +64,9 @@ impl OutOfLine {
     }
 }
 
-/// The layout of [`Column::Linear`].
+/// The layout of [`Column::LinearLayout`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Linear {
+pub(crate) struct LinearLayout {
     base: u64,
     slope: u64,
     width: u32,
@@ -80,7 +80,7 @@ pub(crate) struct Linear {
 pub(crate) type RowBitmap = [u64; COLUMN_MAX / 64];
 
 /// Bit-packed values of one width.
-struct Packed {
+struct PackedValues {
     start: usize,
     width: u32,
     count: usize,
@@ -88,20 +88,20 @@ struct Packed {
 
 /// Sets the bit of each index whose packed value equals the target. All values in one eight-byte load are
 /// compared in parallel. Usually none matches, and no further work is done.
-fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap) {
+fn mark_packed(bytes: &[u8], packed: &PackedValues, target: u64, rows: &mut RowBitmap) {
     let count = packed.count.min(COLUMN_MAX);
     if !(1..=28).contains(&packed.width) {
         for index in 0..count {
-            let is_match = unpack(bytes, packed.start, packed.width, index) == target;
+            let is_match = unpack_value(bytes, packed.start, packed.width, index) == target;
             rows[index / 64] |= u64::from(is_match) << (index % 64);
         }
         return;
     }
     // A load starts up to seven bits before its first value.
-    let width = wide(packed.width);
+    let width = u32_to_usize(packed.width);
     let lanes = 57 / width;
     let ones = (0..lanes).fold(0u64, |ones, lane| ones | 1 << (lane * width));
-    let (lane_mask, low) = (ones * mask(packed.width), ones * mask(packed.width - 1));
+    let (lane_mask, low) = (ones * low_bits_mask(packed.width), ones * low_bits_mask(packed.width - 1));
     let pattern = ones * target;
     for first in (0..count).step_by(lanes) {
         let bit = first * width;
@@ -111,7 +111,7 @@ fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap)
         // The top bit of a value's lane stays set if none of its bits differs.
         let mut equal = lane_mask & !low & !(((differs & low) + low) | differs);
         while equal != 0 {
-            let index = first + wide(equal.trailing_zeros()) / width;
+            let index = first + u32_to_usize(equal.trailing_zeros()) / width;
             if index < count {
                 rows[index / 64] |= 1 << (index % 64);
             }
@@ -120,9 +120,9 @@ fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap)
     }
 }
 
-/// The layout of [`Column::Dictionary`].
+/// The layout of [`Column::DictionaryLayout`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Dictionary {
+pub(crate) struct DictionaryLayout {
     values: usize,
     count: usize,
     width: u32,
@@ -136,10 +136,10 @@ fn read_u64(bytes: &[u8], offset: usize) -> u64 {
 
 #[inline]
 fn index_u64(index: usize) -> u64 {
-    u64::from(narrow(index))
+    u64::from(usize_to_u32(index))
 }
 
-impl Linear {
+impl LinearLayout {
     #[inline]
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
         if self.exceptions > 0 {
@@ -150,24 +150,24 @@ impl Linear {
                 return read_u64(bytes, self.exception_values + 8 * exception);
             }
         }
-        self.line(index).wrapping_add(unpack(bytes, self.packed, self.width, index))
+        self.predicted_value(index).wrapping_add(unpack_value(bytes, self.packed, self.width, index))
     }
 
     #[inline]
-    fn line(&self, index: usize) -> u64 {
+    fn predicted_value(&self, index: usize) -> u64 {
         self.base.wrapping_add(self.slope.wrapping_mul(index_u64(index)))
     }
 
     /// Implements [`Column::mark`] for a slope of zero.
-    fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
+    fn mark_matching_rows(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         // An exception also has a packed value, which is meaningless. Clear it only from this column's
         // matches, never from those of other columns.
         let mut matches = RowBitmap::default();
         let residual = target.wrapping_sub(self.base);
-        if residual <= mask(self.width) {
+        if residual <= low_bits_mask(self.width) {
             mark_packed(
                 bytes,
-                &Packed { start: self.packed, width: self.width, count },
+                &PackedValues { start: self.packed, width: self.width, count },
                 residual,
                 &mut matches,
             );
@@ -189,9 +189,10 @@ impl Linear {
         }
     }
 
-    fn fill(&self, bytes: &[u8], out: &mut [u64]) {
+    fn decode_into(&self, bytes: &[u8], out: &mut [u64]) {
         for (index, value) in out.iter_mut().enumerate() {
-            *value = self.line(index).wrapping_add(unpack(bytes, self.packed, self.width, index));
+            *value =
+                self.predicted_value(index).wrapping_add(unpack_value(bytes, self.packed, self.width, index));
         }
         for exception in 0..self.exceptions {
             let index = bytes
@@ -206,32 +207,40 @@ impl Linear {
 
 impl Column {
     /// Parses the column of `count` values that starts at the cursor.
-    pub(crate) fn parse(cursor: &mut Cursor<'_>, count: usize) -> Result<Self, Malformed> {
-        let malformed_at_start = cursor.malformed();
-        match cursor.byte()? {
-            CONSTANT => Ok(Self::Constant(cursor.varint()?)),
-            LINEAR => {
-                let width =
-                    Some(u32::from(cursor.byte()?)).filter(|width| *width <= 64).ok_or(malformed_at_start)?;
-                let exceptions = usize::from(cursor.byte()?);
-                let base = cursor.varint()?;
-                let slope = unzigzag(cursor.varint()?);
+    pub(crate) fn parse(cursor: &mut ByteCursor<'_>, count: usize) -> Result<Self, MalformedError> {
+        let malformed_at_start = cursor.malformed_error();
+        match cursor.read_byte()? {
+            CONSTANT_TAG => Ok(Self::Constant(cursor.read_varint()?)),
+            LINEAR_TAG => {
+                let width = Some(u32::from(cursor.read_byte()?))
+                    .filter(|width| *width <= 64)
+                    .ok_or(malformed_at_start)?;
+                let exceptions = usize::from(cursor.read_byte()?);
+                let base = cursor.read_varint()?;
+                let slope = zigzag_decode(cursor.read_varint()?);
                 let packed = cursor.skip(packed_bytes(count, width))?;
                 let exception_indexes = cursor.skip(exceptions)?;
                 let exception_values = cursor.skip(8 * exceptions)?;
-                let linear =
-                    Linear { base, slope, width, packed, exceptions, exception_indexes, exception_values };
+                let linear = LinearLayout {
+                    base,
+                    slope,
+                    width,
+                    packed,
+                    exceptions,
+                    exception_indexes,
+                    exception_values,
+                };
                 Ok(Self::Linear(linear))
             }
-            DICTIONARY => {
-                let distinct = usize::from(cursor.byte()?);
+            DICTIONARY_TAG => {
+                let distinct = usize::from(cursor.read_byte()?);
                 if !(2..=DICTIONARY_MAX).contains(&distinct) {
                     return Err(malformed_at_start);
                 }
                 let width = bit_width(index_u64(distinct - 1));
                 let values = cursor.skip(8 * distinct)?;
                 let packed = cursor.skip(packed_bytes(count, width))?;
-                Ok(Self::Dictionary(Dictionary { values, count: distinct, width, packed }))
+                Ok(Self::Dictionary(DictionaryLayout { values, count: distinct, width, packed }))
             }
             _ => Err(malformed_at_start),
         }
@@ -244,7 +253,7 @@ impl Column {
             Self::Constant(value) => *value,
             Self::Linear(linear) => linear.get(bytes, index),
             Self::Dictionary(dictionary) => {
-                let position = unpack(bytes, dictionary.packed, dictionary.width, index);
+                let position = unpack_value(bytes, dictionary.packed, dictionary.width, index);
                 let position = usize::try_from(position).unwrap_or(0).min(dictionary.count - 1);
                 read_u64(bytes, dictionary.values + 8 * position)
             }
@@ -256,7 +265,7 @@ impl Column {
     pub(crate) fn fill(&self, bytes: &[u8], out: &mut [u64]) {
         match self {
             Self::Constant(value) => out.fill(*value),
-            Self::Linear(linear) => linear.fill(bytes, out),
+            Self::Linear(linear) => linear.decode_into(bytes, out),
             Self::OutOfLine(out_of_line) => {
                 for (index, value) in out.iter_mut().enumerate() {
                     *value = out_of_line.get(bytes, index);
@@ -273,12 +282,14 @@ impl Column {
     /// Sets the bit in `rows` of each of the first `count` indexes whose value equals the target.
     pub(crate) fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         match self {
-            Self::Linear(linear) if linear.slope == 0 => linear.mark(bytes, count, target, rows),
+            Self::Linear(linear) if linear.slope == 0 => {
+                linear.mark_matching_rows(bytes, count, target, rows)
+            }
             Self::Dictionary(dictionary) => {
                 let code = (0..dictionary.count)
                     .find(|code| read_u64(bytes, dictionary.values + 8 * code) == target);
                 if let Some(code) = code {
-                    let packed = Packed { start: dictionary.packed, width: dictionary.width, count };
+                    let packed = PackedValues { start: dictionary.packed, width: dictionary.width, count };
                     mark_packed(bytes, &packed, index_u64(code), rows);
                 }
             }
@@ -300,7 +311,7 @@ impl Column {
             Self::Linear(linear) => {
                 linear.slope != 0
                     || linear.exceptions > 0
-                    || value.wrapping_sub(linear.base) <= mask(linear.width)
+                    || value.wrapping_sub(linear.base) <= low_bits_mask(linear.width)
             }
             Self::Dictionary(dictionary) => {
                 (0..dictionary.count).any(|index| read_u64(bytes, dictionary.values + 8 * index) == value)
@@ -324,7 +335,7 @@ fn residual(values: &[u64], index: usize, base: u64, slope: u64) -> u64 {
 }
 
 /// Returns the smallest residual base for this slope and the range of the residuals above it.
-fn spread(values: &[u64], slope: u64) -> (u64, u64) {
+fn residual_base_and_range(values: &[u64], slope: u64) -> (u64, u64) {
     let first = values[0];
     let (mut lowest, mut highest) = (0, 0);
     let mut line = first;
@@ -345,13 +356,13 @@ const NOISE_BITS: u32 = 58;
 /// Returns whether the values span nearly all 64 bits and rarely repeat.
 fn is_noise(sample: &[u64]) -> bool {
     let is_new = |index: &usize| !sample[..*index].contains(&sample[*index]);
-    bit_width(spread(sample, 0).1) >= NOISE_BITS
+    bit_width(residual_base_and_range(sample, 0).1) >= NOISE_BITS
         && (0..sample.len()).filter(is_new).count() > SAMPLE_SIZE * 3 / 4
 }
 
 /// Returns whether no encoding compresses the values.
 pub(crate) fn is_incompressible(values: &[u64]) -> bool {
-    values.len() > SAMPLE_SIZE && is_noise(&values[..SAMPLE_SIZE]) && distinct(values).is_none()
+    values.len() > SAMPLE_SIZE && is_noise(&values[..SAMPLE_SIZE]) && distinct_values(values).is_none()
 }
 
 /// Plans a linear encoding with the slope that minimises the residuals: zero, or the mean increase from the
@@ -361,13 +372,15 @@ fn plan_linear(values: &[u64]) -> LinearPlan {
         let bytes = packed_bytes(values.len(), 64);
         return LinearPlan { base: 0, slope: 0, width: 64, exceptions: 0, bytes };
     }
-    let (base, range) = spread(values, 0);
-    let steps = i64::from(narrow(values.len() - 1));
+    let (base, range) = residual_base_and_range(values, 0);
+    let steps = i64::from(usize_to_u32(values.len() - 1));
     let rise = values[values.len() - 1].wrapping_sub(values[0]).cast_signed() / steps;
     let slope = rise.cast_unsigned();
     // A prefix cannot have a wider range than all values, and usually shows that the slope does not help.
-    if slope != 0 && bit_width(spread(&values[..values.len().min(32)], slope).1) < bit_width(range) {
-        let (sloped_base, sloped_range) = spread(values, slope);
+    if slope != 0
+        && bit_width(residual_base_and_range(&values[..values.len().min(32)], slope).1) < bit_width(range)
+    {
+        let (sloped_base, sloped_range) = residual_base_and_range(values, slope);
         if bit_width(sloped_range) < bit_width(range) {
             return plan_width(values, sloped_base, slope, bit_width(sloped_range));
         }
@@ -387,12 +400,15 @@ fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan 
     let mut width_histograms = [[0u32; 65]; 4];
     let mut line = base;
     for (index, value) in values.iter().enumerate() {
-        width_histograms[index % 4][wide(bit_width(value.wrapping_sub(line)))] += 1;
+        width_histograms[index % 4][u32_to_usize(bit_width(value.wrapping_sub(line)))] += 1;
         line = line.wrapping_add(slope);
     }
     let mut exceptions = 0;
     for width in (0..widest).rev() {
-        exceptions += width_histograms.iter().map(|counts| wide(counts[wide(width) + 1])).sum::<usize>();
+        exceptions += width_histograms
+            .iter()
+            .map(|counts| u32_to_usize(counts[u32_to_usize(width) + 1]))
+            .sum::<usize>();
         if exceptions > EXCEPTIONS_MAX {
             break;
         }
@@ -413,7 +429,7 @@ pub(crate) fn is_constant(values: &[u64], constant: u64) -> bool {
 }
 
 /// Returns the distinct values in order of first occurrence, or `None` if there are too many.
-fn distinct(values: &[u64]) -> Option<Vec<u64>> {
+fn distinct_values(values: &[u64]) -> Option<Vec<u64>> {
     let mut dictionary: Vec<u64> = Vec::with_capacity(DICTIONARY_MAX);
     for value in values {
         if !dictionary.contains(value) {
@@ -431,14 +447,14 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
     assert!((1..=COLUMN_MAX).contains(&values.len()), "a column holds 1 to 256 values");
     let first = values[0];
     if is_constant(values, first) {
-        out.push(CONSTANT);
+        out.push(CONSTANT_TAG);
         put_varint(u128::from(first), out);
         return;
     }
     let plan = plan_linear(values);
     // A dictionary takes at least two values and one bit per index.
     if plan.bytes > 2 * 8 + values.len() / 8
-        && let Some(dictionary) = distinct(values)
+        && let Some(dictionary) = distinct_values(values)
     {
         let width = bit_width(index_u64(dictionary.len() - 1));
         if 8 * dictionary.len() + packed_bytes(values.len(), width) < plan.bytes {
@@ -452,9 +468,9 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
 fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
     let [width, ..] = plan.width.to_le_bytes();
     let exceptions = u8::try_from(plan.exceptions).expect("the plan has at most 255 exceptions");
-    out.extend_from_slice(&[LINEAR, width, exceptions]);
+    out.extend_from_slice(&[LINEAR_TAG, width, exceptions]);
     put_varint(u128::from(plan.base), out);
-    put_varint(u128::from(zigzag(plan.slope)), out);
+    put_varint(u128::from(zigzag_encode(plan.slope)), out);
     let residual_at = |index| residual(values, index, plan.base, plan.slope);
     let is_exception = |index: &usize| bit_width(residual_at(*index)) > plan.width;
     if plan.width == 64 {
@@ -462,7 +478,7 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
             out.extend_from_slice(&value.wrapping_sub(plan.base).to_le_bytes());
         }
     } else {
-        pack((0..values.len()).map(residual_at), plan.width, out);
+        pack_bits((0..values.len()).map(residual_at), plan.width, out);
     }
     if plan.exceptions > 0 {
         for index in (0..values.len()).filter(is_exception) {
@@ -476,19 +492,19 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
 
 fn write_dictionary(values: &[u64], dictionary: &[u64], width: u32, out: &mut Vec<u8>) {
     out.extend_from_slice(&[
-        DICTIONARY,
+        DICTIONARY_TAG,
         u8::try_from(dictionary.len()).expect("a dictionary has at most 16 values"),
     ]);
     for value in dictionary {
         out.extend_from_slice(&value.to_le_bytes());
     }
     let code_of = |value: &u64| dictionary.iter().position(|entry| entry == value).map_or(0, index_u64);
-    pack(values.iter().map(code_of), width, out);
+    pack_bits(values.iter().map(code_of), width, out);
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::bits::SLACK;
+    use super::super::bits::PADDING_BYTES;
     use super::*;
     use proptest::prelude::*;
 
@@ -496,8 +512,8 @@ mod tests {
         let mut bytes = Vec::new();
         encode_column(values, &mut bytes);
         let length = bytes.len();
-        bytes.extend_from_slice(&[0; SLACK]);
-        let mut cursor = Cursor::new(&bytes, length);
+        bytes.extend_from_slice(&[0; PADDING_BYTES]);
+        let mut cursor = ByteCursor::new(&bytes, length);
         let column = Column::parse(&mut cursor, values.len()).unwrap();
         assert_eq!(cursor.offset(), length, "parsing consumes all encoded bytes");
         let mut filled = vec![0; values.len()];
@@ -546,7 +562,7 @@ mod tests {
             noise in prop::collection::vec(any::<u64>(), 1..=256), outliers in prop::collection::vec(0usize..256, 0..6),
         ) {
             let mut values: Vec<u64> = noise.iter().enumerate().map(|(index, noise)| {
-                base.wrapping_add(slope.cast_unsigned().wrapping_mul(index_u64(index))).wrapping_add(noise & mask(spread))
+                base.wrapping_add(slope.cast_unsigned().wrapping_mul(index_u64(index))).wrapping_add(noise & low_bits_mask(spread))
             }).collect();
             for index in outliers {
                 if let Some(value) = values.get_mut(index) {
@@ -558,8 +574,8 @@ mod tests {
 
         #[test]
         fn arbitrary_bytes_decode_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..600), count in 1usize..=256) {
-            let end = bytes.len().saturating_sub(SLACK);
-            if let Ok(column) = Column::parse(&mut Cursor::new(&bytes, end), count) {
+            let end = bytes.len().saturating_sub(PADDING_BYTES);
+            if let Ok(column) = Column::parse(&mut ByteCursor::new(&bytes, end), count) {
                 let mut out = vec![0; count];
                 column.fill(&bytes, &mut out);
                 for (index, value) in out.iter().enumerate() {

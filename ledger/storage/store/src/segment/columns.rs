@@ -1,31 +1,31 @@
 //! A column table: a bitmap of the columns that are not all zero, followed by those columns in order.
 
-use super::bits::{Cursor, Malformed, wide};
+use super::bits::{ByteCursor, MalformedError, u32_to_usize};
 use super::column::{Column, OutOfLine, encode_column, is_constant, is_incompressible};
 
 /// The columns of one section. The struct is large, so it is not moved but refilled for the next section.
 #[derive(Clone, Copy)]
-pub(crate) struct Columns<const N: usize> {
+pub(crate) struct SectionColumns<const N: usize> {
     columns: [Column; N],
 }
 
-impl<const N: usize> Default for Columns<N> {
+impl<const N: usize> Default for SectionColumns<N> {
     fn default() -> Self {
         Self { columns: [Column::Constant(0); N] }
     }
 }
 
-impl<const N: usize> Columns<N> {
+impl<const N: usize> SectionColumns<N> {
     /// Parses the table of `count` rows that starts at the cursor.
-    pub(crate) fn parse(cursor: &mut Cursor<'_>, count: usize) -> Result<Self, Malformed> {
+    pub(crate) fn parse(cursor: &mut ByteCursor<'_>, count: usize) -> Result<Self, MalformedError> {
         let mut columns = Self::default();
         columns.read(cursor, count)?;
         Ok(columns)
     }
 
     /// Parses the table of `count` rows that starts at the cursor, overwriting the current contents.
-    pub(crate) fn read(&mut self, cursor: &mut Cursor<'_>, count: usize) -> Result<(), Malformed> {
-        let malformed_at_start = cursor.malformed();
+    pub(crate) fn read(&mut self, cursor: &mut ByteCursor<'_>, count: usize) -> Result<(), MalformedError> {
+        let malformed_at_start = cursor.malformed_error();
         let present = cursor.read_u32()?;
         if N < 32 && present >> N != 0 {
             return Err(malformed_at_start);
@@ -41,15 +41,15 @@ impl<const N: usize> Columns<N> {
     /// the size of a row in bytes.
     pub(crate) fn read_out_of_line(
         &mut self,
-        cursor: &mut Cursor<'_>,
+        cursor: &mut ByteCursor<'_>,
         start: usize,
-    ) -> Result<usize, Malformed> {
-        let malformed_at_start = cursor.malformed();
+    ) -> Result<usize, MalformedError> {
+        let malformed_at_start = cursor.malformed_error();
         let out_of_line = cursor.read_u32()?;
         if N < 32 && out_of_line >> N != 0 {
             return Err(malformed_at_start);
         }
-        let row_bytes = 8 * wide(out_of_line.count_ones());
+        let row_bytes = 8 * u32_to_usize(out_of_line.count_ones());
         let mut offset = start;
         for (index, column) in self.columns.iter_mut().enumerate() {
             if out_of_line >> index & 1 == 1 {

@@ -3,12 +3,15 @@
 //! It is the last section of the file, followed only by the fixed-length trailer that points to it.
 
 use super::accounts::page_rows;
-use super::bits::{Cursor, Malformed, narrow, put_varint, wide};
-use super::block::Extent;
-use super::columns::{Columns, encode_columns};
-use super::section::{CRC_BYTES, SectionFile, range_of, seal};
-use super::zone::{Span, Zone};
-use super::{ACCOUNTS_MAX, BLOCKS, FORMAT, HEADER_BYTES, JournalError, MAGIC, PAGE_ACCOUNTS, Section};
+use super::bits::{ByteCursor, MalformedError, put_varint, u32_to_usize, usize_to_u32};
+use super::block::BlockExtent;
+use super::columns::{SectionColumns, encode_columns};
+use super::section::{CRC_BYTES, SectionReadContext, range_from_ends, seal};
+use super::zone::{ValueSpan, ZoneMap};
+use super::{
+    ACCOUNTS_MAX, BLOCKS_PER_SEGMENT, FORMAT_VERSION, FileSection, HEADER_BYTES, JournalError, MAGIC,
+    PAGE_ACCOUNTS,
+};
 use fen_book::{AccountSlot, CHUNK_RECORDS, Timestamp};
 use std::ops::Range;
 
@@ -18,19 +21,19 @@ pub(crate) const TRAILER_BYTES: usize = 32;
 
 /// A segment's directory. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Directory {
+pub(crate) struct SegmentDirectory {
     pub(crate) accounts: u32,
     pub(crate) block_ends: Vec<u32>,
     /// The length of each block's head.
     pub(crate) block_heads: Vec<u32>,
-    pub(crate) block_timestamps: Vec<Span<Timestamp>>,
+    pub(crate) block_timestamps: Vec<ValueSpan<Timestamp>>,
     pub(crate) account_page_ends: Vec<u32>,
     pub(crate) account_page_slots: Vec<AccountSlot>,
     pub(crate) opening_page_ends: Vec<u32>,
-    pub(crate) zone: Zone,
+    pub(crate) zone: ZoneMap,
 }
 
-impl Directory {
+impl SegmentDirectory {
     /// Appends the directory and the trailer.
     pub(crate) fn encode(&self, segment: u32, out: &mut Vec<u8>) {
         let start = out.len();
@@ -50,22 +53,23 @@ impl Directory {
             encode_columns(&columns.each_ref().map(Vec::as_slice), out);
         }
         self.zone.encode(out);
-        seal(Section::Directory, segment, start, out);
-        write_trailer(narrow(start), narrow(out.len() - start), segment, out);
+        seal(FileSection::Directory, segment, start, out);
+        write_trailer(usize_to_u32(start), usize_to_u32(out.len() - start), segment, out);
     }
 
     /// Reads the directory of a file of `size` bytes and returns it with the segment's number.
-    pub(crate) fn read(source_file: &SectionFile<'_>, size: u64) -> Result<(Self, u32), JournalError> {
-        let trailer = Trailer::read(source_file, size)?;
-        let source_file = SectionFile { number: trailer.segment, ..*source_file };
+    pub(crate) fn read(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Self, u32), JournalError> {
+        let trailer = SegmentTrailer::read(source_file, size)?;
+        let source_file = SectionReadContext { number: trailer.segment, ..*source_file };
         let range = u64::from(trailer.start)..u64::from(trailer.end);
-        let body = source_file.read(Section::Directory, &range)?;
-        let mut cursor = Cursor::new(body.bytes(), body.end());
-        let directory = Self::parse(&mut cursor, body.bytes())
-            .map_err(|malformed| source_file.malformed(Section::Directory, range.start, malformed))?;
+        let body = source_file.read(FileSection::Directory, &range)?;
+        let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
+        let directory = Self::parse(&mut cursor, body.bytes()).map_err(|malformed| {
+            source_file.malformed_error(FileSection::Directory, range.start, malformed)
+        })?;
         if !directory.is_in_order(trailer.start) {
-            return Err(source_file.corrupt(
-                Section::Directory,
+            return Err(source_file.corruption_error(
+                FileSection::Directory,
                 range.start,
                 "its sections are not contiguous",
             ));
@@ -73,26 +77,28 @@ impl Directory {
         Ok((directory, trailer.segment))
     }
 
-    fn parse(cursor: &mut Cursor<'_>, bytes: &[u8]) -> Result<Self, Malformed> {
-        let accounts = narrow(cursor.count(ACCOUNTS_MAX)?);
-        let blocks: Columns<4> = Columns::parse(cursor, BLOCKS)?;
-        let block_ends = (0..BLOCKS).map(|row| saturate_u32(blocks.get(bytes, 0, row))).collect();
-        let block_heads = (0..BLOCKS).map(|row| saturate_u32(blocks.get(bytes, 1, row))).collect();
+    fn parse(cursor: &mut ByteCursor<'_>, bytes: &[u8]) -> Result<Self, MalformedError> {
+        let accounts = usize_to_u32(cursor.read_bounded_count(ACCOUNTS_MAX)?);
+        let blocks: SectionColumns<4> = SectionColumns::parse(cursor, BLOCKS_PER_SEGMENT)?;
+        let block_ends = (0..BLOCKS_PER_SEGMENT).map(|row| saturate_u32(blocks.get(bytes, 0, row))).collect();
+        let block_heads =
+            (0..BLOCKS_PER_SEGMENT).map(|row| saturate_u32(blocks.get(bytes, 1, row))).collect();
         let timestamp = |column, row| Timestamp::new(blocks.get(bytes, column, row));
-        let block_timestamps =
-            (0..BLOCKS).map(|row| Span { min: timestamp(2, row), max: timestamp(3, row) }).collect();
-        let pages = wide(accounts).div_ceil(PAGE_ACCOUNTS);
+        let block_timestamps = (0..BLOCKS_PER_SEGMENT)
+            .map(|row| ValueSpan { min: timestamp(2, row), max: timestamp(3, row) })
+            .collect();
+        let pages = u32_to_usize(accounts).div_ceil(PAGE_ACCOUNTS);
         let mut columns: [Vec<u32>; 3] = std::array::from_fn(|_| Vec::with_capacity(pages));
         for first in (0..pages).step_by(PAGE_ACCOUNTS) {
             let rows = (pages - first).min(PAGE_ACCOUNTS);
-            let group: Columns<3> = Columns::parse(cursor, rows)?;
+            let group: SectionColumns<3> = SectionColumns::parse(cursor, rows)?;
             for (index, column) in columns.iter_mut().enumerate() {
                 column.extend((0..rows).map(|row| saturate_u32(group.get(bytes, index, row))));
             }
         }
         let [account_page_ends, slots, opening_page_ends] = columns;
         let account_page_slots = slots.into_iter().map(AccountSlot::new).collect();
-        let zone = Zone::decode(cursor, CHUNK_RECORDS)?;
+        let zone = ZoneMap::decode(cursor, CHUNK_RECORDS)?;
         Ok(Self {
             accounts,
             block_ends,
@@ -114,24 +120,26 @@ impl Directory {
             is_increasing &= *end > last;
             last = *end;
         }
-        let heads_fit = (0..narrow(BLOCKS)).filter_map(|number| self.block(number)).all(|block| {
-            let length = block.bytes.end.saturating_sub(block.bytes.start);
-            wide(block.head) >= CRC_BYTES && u64::from(block.head) <= length
-        });
+        let heads_fit = (0..usize_to_u32(BLOCKS_PER_SEGMENT))
+            .filter_map(|number| self.block_extent(number))
+            .all(|block| {
+                let length = block.bytes.end.saturating_sub(block.bytes.start);
+                u32_to_usize(block.head) >= CRC_BYTES && u64::from(block.head) <= length
+            });
         is_increasing && heads_fit && last == directory_start && self.account_page_slots.is_sorted()
     }
 
-    pub(crate) fn block(&self, number: u32) -> Option<Extent> {
-        let bytes = range_of(HEADER_BYTES, &self.block_ends, number)?;
-        Some(Extent { number, bytes, head: *self.block_heads.get(wide(number))? })
+    pub(crate) fn block_extent(&self, number: u32) -> Option<BlockExtent> {
+        let bytes = range_from_ends(HEADER_BYTES, &self.block_ends, number)?;
+        Some(BlockExtent { number, bytes, head: *self.block_heads.get(u32_to_usize(number))? })
     }
 
     pub(crate) fn account_page(&self, number: u32) -> Option<Range<u64>> {
-        range_of(*self.block_ends.last()?, &self.account_page_ends, number)
+        range_from_ends(*self.block_ends.last()?, &self.account_page_ends, number)
     }
 
     pub(crate) fn opening_page(&self, number: u32) -> Option<Range<u64>> {
-        range_of(*self.account_page_ends.last()?, &self.opening_page_ends, number)
+        range_from_ends(*self.account_page_ends.last()?, &self.opening_page_ends, number)
     }
 
     /// Returns the number of accounts in a page.
@@ -140,8 +148,8 @@ impl Directory {
     }
 
     /// Returns the only page that can contain an account.
-    pub(crate) fn page_of(&self, slot: AccountSlot) -> Option<u32> {
-        self.account_page_slots.partition_point(|first| *first <= slot).checked_sub(1).map(narrow)
+    pub(crate) fn page_for_slot(&self, slot: AccountSlot) -> Option<u32> {
+        self.account_page_slots.partition_point(|first| *first <= slot).checked_sub(1).map(usize_to_u32)
     }
 }
 
@@ -150,7 +158,7 @@ fn saturate_u32(value: u64) -> u32 {
 }
 
 /// The trailer at the end of a segment.
-struct Trailer {
+struct SegmentTrailer {
     start: u32,
     end: u32,
     segment: u32,
@@ -158,7 +166,7 @@ struct Trailer {
 
 fn write_trailer(start: u32, length: u32, segment: u32, out: &mut Vec<u8>) {
     let first = out.len();
-    for value in [start, length, segment, FORMAT] {
+    for value in [start, length, segment, FORMAT_VERSION] {
         out.extend_from_slice(&value.to_le_bytes());
     }
     let checksum = crc32c::crc32c(&out[first..]);
@@ -168,39 +176,47 @@ fn write_trailer(start: u32, length: u32, segment: u32, out: &mut Vec<u8>) {
     assert_eq!(out.len() - first, TRAILER_BYTES, "a trailer has a fixed length");
 }
 
-impl Trailer {
-    fn read(source_file: &SectionFile<'_>, size: u64) -> Result<Self, JournalError> {
-        let length = u64::from(narrow(TRAILER_BYTES));
+impl SegmentTrailer {
+    fn read(source_file: &SectionReadContext<'_>, size: u64) -> Result<Self, JournalError> {
+        let length = u64::from(usize_to_u32(TRAILER_BYTES));
         let Some(offset) = size.checked_sub(length) else {
-            return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for a segment"));
+            return Err(source_file.corruption_error(
+                FileSection::Frame,
+                0,
+                "the file is too short for a segment",
+            ));
         };
         let mut bytes = [0; TRAILER_BYTES];
         source_file
             .file
             .read_at(&mut bytes, offset)
-            .map_err(|source| JournalError::disk(source_file.path, "reading the trailer", source))?;
+            .map_err(|source| JournalError::from_io(source_file.path, "reading the trailer", source))?;
         let mut words = [0u32; 6];
         for (value, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
             *value = bytes.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes));
         }
         let [start, length, segment, format, checksum, _] = words;
         if bytes[24..] != MAGIC {
-            return Err(source_file.corrupt(
-                Section::Frame,
+            return Err(source_file.corruption_error(
+                FileSection::Frame,
                 offset,
                 "the segment magic is missing from the trailer",
             ));
         }
         if checksum != crc32c::crc32c(&bytes[..16]) {
-            return Err(source_file.corrupt(Section::Frame, offset, "checksum mismatch"));
+            return Err(source_file.corruption_error(FileSection::Frame, offset, "checksum mismatch"));
         }
-        if format != FORMAT {
+        if format != FORMAT_VERSION {
             let file = source_file.path.to_path_buf();
-            return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT });
+            return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT_VERSION });
         }
         let end = start.checked_add(length).filter(|end| u64::from(*end) == offset);
         let end = end.ok_or_else(|| {
-            source_file.corrupt(Section::Frame, offset, "the trailer's directory offset is invalid")
+            source_file.corruption_error(
+                FileSection::Frame,
+                offset,
+                "the trailer's directory offset is invalid",
+            )
         })?;
         Ok(Self { start, end, segment })
     }

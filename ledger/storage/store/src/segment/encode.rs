@@ -2,11 +2,11 @@
 //! replica.
 
 use super::accounts::{AccountRow, OpeningRows, encode_account_page};
-use super::bits::{narrow, wide};
+use super::bits::{u32_to_usize, usize_to_u32};
 use super::block::BlockRows;
-use super::directory::Directory;
-use super::zone::{Span, Zone};
-use super::{ACCOUNTS_MAX, BLOCK_RECORDS, FORMAT, MAGIC, PAGE_ACCOUNTS};
+use super::directory::SegmentDirectory;
+use super::zone::{ValueSpan, ZoneMap};
+use super::{ACCOUNTS_MAX, BLOCK_RECORDS, FORMAT_VERSION, MAGIC, PAGE_ACCOUNTS};
 use fen_book::{
     AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartPost, Transfer,
 };
@@ -38,17 +38,17 @@ pub(crate) fn encode_and_visit(
     let mut encoder = SegmentEncoder::new(chunk, account_ids);
     let mut out = Vec::with_capacity(CHUNK_RECORDS * 56 + account_ids.len() * 48);
     out.extend_from_slice(&MAGIC);
-    out.extend_from_slice(&FORMAT.to_le_bytes());
+    out.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
     out.extend_from_slice(&chunk.number.to_le_bytes());
-    let mut directory = Directory {
-        accounts: narrow(account_ids.len()),
+    let mut directory = SegmentDirectory {
+        accounts: usize_to_u32(account_ids.len()),
         block_ends: Vec::new(),
         block_heads: Vec::new(),
         block_timestamps: Vec::new(),
         account_page_ends: Vec::new(),
         account_page_slots: Vec::new(),
         opening_page_ends: Vec::new(),
-        zone: Zone::starting_at(chunk.records[0].timestamp),
+        zone: ZoneMap::starting_at(chunk.records[0].timestamp),
     };
     encoder.encode_blocks(&mut directory, &mut out, visit);
     encoder.encode_accounts(&mut directory, &mut out);
@@ -58,20 +58,20 @@ pub(crate) fn encode_and_visit(
 
 /// Maps a slot to its reference (its rank in slot order). Uses open addressing, is at most half full, and has
 /// no removal.
-struct References {
+struct ReferenceTable {
     /// The slot plus one in the upper half and the reference in the lower half; zero means empty.
     entries: Vec<u64>,
     shift: u32,
 }
 
-impl References {
+impl ReferenceTable {
     /// Builds the map from slots in ascending order.
     fn new(slots: impl ExactSizeIterator<Item = AccountSlot>) -> Self {
         let capacity = (2 * slots.len()).next_power_of_two().max(16);
         let mut references = Self { entries: vec![0; capacity], shift: 64 - capacity.trailing_zeros() };
         for (reference, slot) in (0u32..).zip(slots) {
             assert_ne!(slot, NO_SLOT, "an opening balance must refer to an account");
-            let probe = references.probe(slot);
+            let probe = references.probe_index(slot);
             assert_eq!(references.entries[probe], 0, "an account has only one opening balance per chunk");
             references.entries[probe] = (u64::from(slot.get()) + 1) << 32 | u64::from(reference);
         }
@@ -80,7 +80,7 @@ impl References {
 
     /// Returns the index at which the slot's entry is stored or would be inserted.
     #[inline]
-    fn probe(&self, slot: AccountSlot) -> usize {
+    fn probe_index(&self, slot: AccountSlot) -> usize {
         let key = u64::from(slot.get()) + 1;
         let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> self.shift;
         let mut index = usize::try_from(hash).unwrap_or(0);
@@ -92,7 +92,7 @@ impl References {
 
     #[inline]
     fn get(&self, slot: AccountSlot) -> u32 {
-        let entry = self.entries[self.probe(slot)];
+        let entry = self.entries[self.probe_index(slot)];
         assert_ne!(entry, 0, "every account of a record has an opening balance");
         u32::try_from(entry & u64::from(u32::MAX)).unwrap_or(0)
     }
@@ -100,19 +100,19 @@ impl References {
 
 /// For each account, the distinct blocks that contain its entries, in ascending order. All accounts share one
 /// list.
-struct Postings {
+struct AccountBlockLists {
     blocks: Vec<u8>,
     /// The start and end of each reference's blocks, and its last block plus one.
     ranges: Vec<[u32; 3]>,
 }
 
-impl Postings {
+impl AccountBlockLists {
     /// Builds the lists by counting and then filling: two passes over small tables instead of a set per
     /// account.
-    fn of(references: &[[u32; 2]], accounts: usize) -> Self {
+    fn from_references(references: &[[u32; 2]], accounts: usize) -> Self {
         let mut ranges = vec![[0u32; 3]; accounts + 1];
         for reference in references.as_flattened() {
-            ranges[wide(*reference)][0] += 1;
+            ranges[u32_to_usize(*reference)][0] += 1;
         }
         let mut start = 0;
         for range in &mut ranges {
@@ -120,12 +120,12 @@ impl Postings {
             *range = [start, start, 0];
             start += count;
         }
-        let mut blocks = vec![0u8; wide(start)];
+        let mut blocks = vec![0u8; u32_to_usize(start)];
         for (block, references) in (0..=u8::MAX).zip(references.chunks(BLOCK_RECORDS)) {
             for reference in references.as_flattened() {
                 // The range has space for every occurrence, so a repeated block may be written past its end.
-                let [_, end, last] = &mut ranges[wide(*reference)];
-                blocks[wide(*end)] = block;
+                let [_, end, last] = &mut ranges[u32_to_usize(*reference)];
+                blocks[u32_to_usize(*end)] = block;
                 *end += u32::from(*last <= u32::from(block));
                 *last = u32::from(block) + 1;
             }
@@ -135,7 +135,7 @@ impl Postings {
 
     fn blocks_of(&self, reference: usize) -> &[u8] {
         let [start, end, _] = self.ranges[reference];
-        &self.blocks[wide(start)..wide(end)]
+        &self.blocks[u32_to_usize(start)..u32_to_usize(end)]
     }
 }
 
@@ -147,7 +147,7 @@ struct SegmentEncoder<'a> {
     /// The references of each record's debit and credit accounts. One past the last reference means "no
     /// account".
     references: Vec<[u32; 2]>,
-    postings: Postings,
+    postings: AccountBlockLists,
     /// The partial posts that have not been encoded yet.
     part_posts: &'a [PartPost],
 }
@@ -163,20 +163,20 @@ impl<'a> SegmentEncoder<'a> {
         let touches: Vec<&OpeningBalance> = order.iter().map(|key| &chunk.touches[index(key)]).collect();
         let ids: Vec<AccountId> = order.iter().map(|key| account_ids[index(key)]).collect();
         let slot = |key: &u64| AccountSlot::new(u32::try_from(key >> 32).unwrap_or(0));
-        let table = References::new(order.iter().map(slot));
-        let no_account = narrow(ids.len());
+        let table = ReferenceTable::new(order.iter().map(slot));
+        let no_account = usize_to_u32(ids.len());
         let reference_of = |slot: AccountSlot| if slot == NO_SLOT { no_account } else { table.get(slot) };
         let references: Vec<[u32; 2]> =
             chunk.slots.iter().map(|[debit, credit]| [reference_of(*debit), reference_of(*credit)]).collect();
-        let postings = Postings::of(&references, ids.len());
+        let postings = AccountBlockLists::from_references(&references, ids.len());
         Self { chunk, touches, ids, references, postings, part_posts: &chunk.part_posts }
     }
 
     /// Returns the amount that the record at `position` released in excess of what it posted.
     fn released_excess(&mut self, position: usize, record: &Transfer) -> Amount {
         let Some((next, rest)) = self.part_posts.split_first() else { return Amount::ZERO };
-        if next.position != narrow(position) {
-            assert!(next.position > narrow(position), "partial posts must be sorted by position");
+        if next.position != usize_to_u32(position) {
+            assert!(next.position > usize_to_u32(position), "partial posts must be sorted by position");
             return Amount::ZERO;
         }
         self.part_posts = rest;
@@ -184,38 +184,43 @@ impl<'a> SegmentEncoder<'a> {
     }
 
     fn check_accounts(&self, records: &[Transfer], references: &[[u32; 2]]) {
-        let id = |reference: &u32| self.ids.get(wide(*reference)).copied().unwrap_or_default();
+        let id = |reference: &u32| self.ids.get(u32_to_usize(*reference)).copied().unwrap_or_default();
         for (record, [debit, credit]) in records.iter().zip(references) {
             assert!(record.debit_account_id == id(debit), "a record's debit account must match its slot");
             assert!(record.credit_account_id == id(credit), "a record's credit account must match its slot");
         }
     }
 
-    fn encode_blocks(&mut self, directory: &mut Directory, out: &mut Vec<u8>, visit: &mut BlockVisitor<'_>) {
+    fn encode_blocks(
+        &mut self,
+        directory: &mut SegmentDirectory,
+        out: &mut Vec<u8>,
+        visit: &mut BlockVisitor<'_>,
+    ) {
         let chunk = self.chunk;
         let mut rows = BlockRows::new();
         for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(BLOCK_RECORDS)) {
             let first = usize::from(number) * BLOCK_RECORDS;
             self.check_accounts(records, &self.references[first..]);
-            directory.zone.add(records);
-            visit(narrow(first), records);
-            let mut timestamps = Span { min: records[0].timestamp, max: records[0].timestamp };
+            directory.zone.add_records(records);
+            visit(usize_to_u32(first), records);
+            let mut timestamps = ValueSpan { min: records[0].timestamp, max: records[0].timestamp };
             for (row, record) in records.iter().enumerate() {
                 let references = self.references[first + row];
                 let released = self.released_excess(first + row, record);
-                rows.set(row, record, references, released);
+                rows.set_row(row, record, references, released);
                 timestamps.min = timestamps.min.min(record.timestamp);
                 timestamps.max = timestamps.max.max(record.timestamp);
             }
             directory.block_heads.push(rows.encode(u32::from(number), chunk.number, out));
-            directory.block_ends.push(narrow(out.len()));
+            directory.block_ends.push(usize_to_u32(out.len()));
             directory.block_timestamps.push(timestamps);
         }
         assert!(self.part_posts.is_empty(), "every partial post must refer to a record of the chunk");
     }
 
     /// Returns the accounts of the page that starts with reference `first`.
-    fn page(&self, first: usize) -> Vec<AccountRow<'_>> {
+    fn page_accounts(&self, first: usize) -> Vec<AccountRow<'_>> {
         let end = self.ids.len().min(first + PAGE_ACCOUNTS);
         let line = |index: usize| AccountRow {
             id: self.ids[index],
@@ -225,19 +230,19 @@ impl<'a> SegmentEncoder<'a> {
         (first..end).map(line).collect()
     }
 
-    fn encode_accounts(&self, directory: &mut Directory, out: &mut Vec<u8>) {
+    fn encode_accounts(&self, directory: &mut SegmentDirectory, out: &mut Vec<u8>) {
         // Buffer the opening balance pages separately, because they follow all account pages.
         let mut touches = Vec::with_capacity(self.ids.len() * 24 + self.postings.blocks.len());
         let mut columns = OpeningRows::default();
         for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(PAGE_ACCOUNTS)) {
-            let lines = self.page(first);
+            let lines = self.page_accounts(first);
             encode_account_page(&lines, number, self.chunk.number, out);
-            directory.account_page_ends.push(narrow(out.len()));
+            directory.account_page_ends.push(usize_to_u32(out.len()));
             directory.account_page_slots.push(lines[0].touch.slot);
             columns.encode(&lines, number, self.chunk.number, &mut touches);
-            directory.opening_page_ends.push(narrow(touches.len()));
+            directory.opening_page_ends.push(usize_to_u32(touches.len()));
         }
-        let start = narrow(out.len());
+        let start = usize_to_u32(out.len());
         for end in &mut directory.opening_page_ends {
             *end += start;
         }

@@ -1,6 +1,6 @@
 //! Errors of segments and index runs, with enough detail for an operator to know what to repair and how.
 
-use super::{BLOCK_RECORDS, GROUP_ROWS, parse_file_name, wide};
+use super::{BLOCK_RECORDS, GROUP_ROWS, parse_file_name, u32_to_usize};
 use fen_book::RecordNumber;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 /// A separately checksummed section of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Section {
+pub enum FileSection {
     /// The header or trailer, which identifies the file.
     Frame,
     /// The directory of a segment or of an index run.
@@ -27,14 +27,14 @@ pub enum Section {
     WholeFile,
 }
 
-impl std::fmt::Display for Section {
+impl std::fmt::Display for FileSection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Frame => f.write_str("frame"),
             Self::Directory => f.write_str("directory"),
             Self::Block(number) => write!(f, "block {number}"),
             Self::Rows(group) => {
-                let first = wide(*group) * GROUP_ROWS;
+                let first = u32_to_usize(*group) * GROUP_ROWS;
                 let (block, row) = (first / BLOCK_RECORDS, first % BLOCK_RECORDS);
                 write!(f, "rows {row} to {} of block {block}", row + GROUP_ROWS - 1)
             }
@@ -60,7 +60,7 @@ pub enum JournalError {
         /// The corrupt file.
         file: PathBuf,
         /// The corrupt section.
-        section: Section,
+        section: FileSection,
         /// The offset at which the section starts, or at which parsing stopped.
         offset: u64,
         /// The check that failed.
@@ -165,7 +165,7 @@ impl JournalError {
     }
 
     /// Wraps an I/O error.
-    pub(crate) fn disk(file: &Path, operation: &'static str, source: io::Error) -> Self {
+    pub(crate) fn from_io(file: &Path, operation: &'static str, source: io::Error) -> Self {
         Self::Disk { file: file.to_path_buf(), operation, source: Arc::new(source) }
     }
 }

@@ -3,7 +3,8 @@
 
 use super::accounts::page_and_row;
 use super::{
-    AccountPage, Block, JournalError, PAGE_ACCOUNTS, Section, Segment, SegmentAccount, block_of, wide,
+    AccountPage, FileSection, JournalError, PAGE_ACCOUNTS, RecordBlock, Segment, SegmentAccount,
+    block_and_row, u32_to_usize,
 };
 use fen_book::{AccountId, Transfer, TransferId};
 use std::sync::Arc;
@@ -11,13 +12,13 @@ use std::sync::Arc;
 /// A caching reader of one segment. At most, it holds the segment's entire account dictionary.
 pub(crate) struct SegmentReader {
     segment: Arc<Segment>,
-    block: Option<(u32, Block)>,
+    block: Option<(u32, RecordBlock)>,
     pages: Vec<Option<AccountPage>>,
 }
 
 impl SegmentReader {
     pub(crate) fn new(segment: Arc<Segment>) -> Self {
-        let pages = wide(segment.account_count()).div_ceil(PAGE_ACCOUNTS);
+        let pages = u32_to_usize(segment.account_count()).div_ceil(PAGE_ACCOUNTS);
         Self { segment, block: None, pages: std::iter::repeat_with(|| None).take(pages).collect() }
     }
 
@@ -26,7 +27,7 @@ impl SegmentReader {
     }
 
     /// Returns the complete block with this number, reading it unless it is cached.
-    pub(crate) fn block(&mut self, number: u32) -> Result<&Block, JournalError> {
+    pub(crate) fn load_block(&mut self, number: u32) -> Result<&RecordBlock, JournalError> {
         if self
             .block
             .as_ref()
@@ -40,13 +41,17 @@ impl SegmentReader {
 
     /// Returns the rows of an account in a block. Afterwards the cached block contains these rows, but
     /// possibly no others.
-    pub(crate) fn rows_of(&mut self, number: u32, reference: u32) -> Result<Vec<usize>, JournalError> {
+    pub(crate) fn load_account_rows(
+        &mut self,
+        number: u32,
+        reference: u32,
+    ) -> Result<Vec<usize>, JournalError> {
         if let Some((_, block)) = self
             .block
             .as_ref()
             .filter(|(cached_number, block)| *cached_number == number && block.is_complete())
         {
-            return Ok(block.rows_of(reference));
+            return Ok(block.account_rows(reference));
         }
         let recycled = self.block.take().map(|(_, block)| block);
         let (block, rows) = self.segment.account_rows_reusing(number, reference, recycled)?;
@@ -55,10 +60,10 @@ impl SegmentReader {
     }
 
     /// Returns the cached block with this number, as it was last read.
-    pub(crate) fn cached_block(&self, number: u32) -> Result<&Block, JournalError> {
+    pub(crate) fn cached_block(&self, number: u32) -> Result<&RecordBlock, JournalError> {
         match &self.block {
             Some((cached_number, block)) if *cached_number == number => Ok(block),
-            Some(_) | None => Err(self.segment.missing_part_error(Section::Block(number))),
+            Some(_) | None => Err(self.segment.missing_part_error(FileSection::Block(number))),
         }
     }
 
@@ -68,7 +73,7 @@ impl SegmentReader {
         }
         self.segment.check_reference(reference)?;
         let (number, row) = page_and_row(reference);
-        let cached_page = &mut self.pages[wide(number)];
+        let cached_page = &mut self.pages[u32_to_usize(number)];
         if let Some(page) = cached_page {
             return Ok(page.id(row));
         }
@@ -79,27 +84,27 @@ impl SegmentReader {
     }
 
     /// Returns the record in a row of the cached block, given one of its two accounts.
-    pub(crate) fn entry_in(
+    pub(crate) fn read_account_entry(
         &mut self,
         number: u32,
         row: usize,
         account: &SegmentAccount,
     ) -> Result<Transfer, JournalError> {
-        let references = self.cached_block(number)?.references(row);
+        let references = self.cached_block(number)?.account_references(row);
         let mut ids = [account.id; 2];
         for (id, reference) in ids.iter_mut().zip(references) {
             if reference != account.reference {
                 *id = self.account_id(reference)?;
             }
         }
-        Ok(self.cached_block(number)?.record(row, ids[0], ids[1]))
+        Ok(self.cached_block(number)?.build_record(row, ids[0], ids[1]))
     }
 
     /// Returns the record in a row of a block.
-    pub(crate) fn record_in(&mut self, number: u32, row: usize) -> Result<Transfer, JournalError> {
-        let [debit, credit] = self.block(number)?.references(row);
+    pub(crate) fn read_record(&mut self, number: u32, row: usize) -> Result<Transfer, JournalError> {
+        let [debit, credit] = self.load_block(number)?.account_references(row);
         let (debit, credit) = (self.account_id(debit)?, self.account_id(credit)?);
-        Ok(self.block(number)?.record(row, debit, credit))
+        Ok(self.load_block(number)?.build_record(row, debit, credit))
     }
 
     /// Returns the record at a position if it has the given id.
@@ -108,8 +113,12 @@ impl SegmentReader {
         position: u32,
         id: TransferId,
     ) -> Result<Option<Transfer>, JournalError> {
-        let (number, row) = block_of(position);
-        if self.block(number)?.id(row) == id { self.record_in(number, row).map(Some) } else { Ok(None) }
+        let (number, row) = block_and_row(position);
+        if self.load_block(number)?.id(row) == id {
+            self.read_record(number, row).map(Some)
+        } else {
+            Ok(None)
+        }
     }
 
     /// Returns the record at a position if it resolved the given pending transfer.
@@ -118,8 +127,8 @@ impl SegmentReader {
         position: u32,
         pending_id: TransferId,
     ) -> Result<Option<Transfer>, JournalError> {
-        let (number, row) = block_of(position);
-        let matches = self.block(number)?.pending_id(row) == pending_id;
-        if matches { self.record_in(number, row).map(Some) } else { Ok(None) }
+        let (number, row) = block_and_row(position);
+        let matches = self.load_block(number)?.pending_id(row) == pending_id;
+        if matches { self.read_record(number, row).map(Some) } else { Ok(None) }
     }
 }

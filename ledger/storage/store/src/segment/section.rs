@@ -4,8 +4,8 @@
 //! in the file, file number) and the body. A misdirected section is therefore detected just like a flipped
 //! bit.
 
-use super::bits::{Malformed, SLACK, wide};
-use super::{JournalError, Section};
+use super::bits::{MalformedError, PADDING_BYTES, u32_to_usize};
+use super::{FileSection, JournalError};
 use crate::disk::File;
 use std::ops::Range;
 use std::path::Path;
@@ -15,7 +15,7 @@ pub(crate) const CRC_BYTES: usize = 4;
 
 /// The file that a section belongs to, used for its checksum and in errors.
 #[derive(Clone, Copy)]
-pub(crate) struct SectionFile<'a> {
+pub(crate) struct SectionReadContext<'a> {
     pub(crate) file: &'a dyn File,
     pub(crate) path: &'a Path,
     /// The segment's number; for a run, that of its first segment.
@@ -35,21 +35,21 @@ impl SectionBody {
     }
 
     /// Returns the offset at which the padding starts.
-    pub(crate) fn end(&self) -> usize {
-        self.bytes.len() - SLACK
+    pub(crate) fn unpadded_length(&self) -> usize {
+        self.bytes.len() - PADDING_BYTES
     }
 }
 
-fn checksum(section: Section, number: u32, body: &[u8]) -> u32 {
+fn checksum(section: FileSection, number: u32, body: &[u8]) -> u32 {
     let (kind, index) = match section {
-        Section::Frame => (1u32, 0),
-        Section::Directory => (2, 0),
-        Section::Block(index) => (3, index),
-        Section::AccountPage(index) => (4, index),
-        Section::OpeningPage(index) => (5, index),
-        Section::Filter => (6, 0),
-        Section::WholeFile => (7, 0),
-        Section::Rows(index) => (8, index),
+        FileSection::Frame => (1u32, 0),
+        FileSection::Directory => (2, 0),
+        FileSection::Block(index) => (3, index),
+        FileSection::AccountPage(index) => (4, index),
+        FileSection::OpeningPage(index) => (5, index),
+        FileSection::Filter => (6, 0),
+        FileSection::WholeFile => (7, 0),
+        FileSection::Rows(index) => (8, index),
     };
     let mut identity = [0; 12];
     for (slot, part) in identity.chunks_exact_mut(4).zip([kind, index, number]) {
@@ -59,45 +59,55 @@ fn checksum(section: Section, number: u32, body: &[u8]) -> u32 {
 }
 
 /// Appends the checksum of the body that starts at `start`.
-pub(crate) fn seal(section: Section, number: u32, start: usize, out: &mut Vec<u8>) {
+pub(crate) fn seal(section: FileSection, number: u32, start: usize, out: &mut Vec<u8>) {
     let crc = checksum(section, number, &out[start..]);
     out.extend_from_slice(&crc.to_le_bytes());
 }
 
-impl SectionFile<'_> {
+impl SectionReadContext<'_> {
     /// Reads and verifies the section in `range`, which must be within the file.
-    pub(crate) fn read(&self, section: Section, range: &Range<u64>) -> Result<SectionBody, JournalError> {
+    pub(crate) fn read(&self, section: FileSection, range: &Range<u64>) -> Result<SectionBody, JournalError> {
         let length = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(0);
         let Some(body) = length.checked_sub(CRC_BYTES) else {
-            return Err(self.corrupt(section, range.start, "shorter than its checksum"));
+            return Err(self.corruption_error(section, range.start, "shorter than its checksum"));
         };
-        let mut bytes = vec![0; length + SLACK];
+        let mut bytes = vec![0; length + PADDING_BYTES];
         self.read_at(&mut bytes[..length], range.start)?;
-        self.check(section, range.start, &bytes[..length])?;
+        self.verify_checksum(section, range.start, &bytes[..length])?;
         bytes[body..].fill(0);
-        bytes.truncate(body + SLACK);
+        bytes.truncate(body + PADDING_BYTES);
         Ok(SectionBody { bytes })
     }
 
     /// Reads bytes without verifying them.
     pub(crate) fn read_at(&self, bytes: &mut [u8], start: u64) -> Result<(), JournalError> {
-        self.file.read_at(bytes, start).map_err(|source| JournalError::disk(self.path, "reading", source))
+        self.file.read_at(bytes, start).map_err(|source| JournalError::from_io(self.path, "reading", source))
     }
 
     /// Verifies a section that was read together with its checksum. `start` is its offset in the file.
-    pub(crate) fn check(&self, section: Section, start: u64, bytes: &[u8]) -> Result<(), JournalError> {
+    pub(crate) fn verify_checksum(
+        &self,
+        section: FileSection,
+        start: u64,
+        bytes: &[u8],
+    ) -> Result<(), JournalError> {
         let Some((body, stored)) = bytes.split_last_chunk::<CRC_BYTES>() else {
-            return Err(self.corrupt(section, start, "shorter than its checksum"));
+            return Err(self.corruption_error(section, start, "shorter than its checksum"));
         };
         if u32::from_le_bytes(*stored) == checksum(section, self.number, body) {
             Ok(())
         } else {
-            Err(self.corrupt(section, start, "checksum mismatch"))
+            Err(self.corruption_error(section, start, "checksum mismatch"))
         }
     }
 
     /// Reads the section at `start` directly into `out`, which has the length of its body, and verifies it.
-    pub(crate) fn read_into(&self, section: Section, start: u64, out: &mut [u8]) -> Result<(), JournalError> {
+    pub(crate) fn read_into(
+        &self,
+        section: FileSection,
+        start: u64,
+        out: &mut [u8],
+    ) -> Result<(), JournalError> {
         let mut crc = [0; CRC_BYTES];
         self.read_at(out, start)?;
         let end = start.saturating_add(u64::try_from(out.len()).unwrap_or(u64::MAX));
@@ -105,26 +115,36 @@ impl SectionFile<'_> {
         if u32::from_le_bytes(crc) == checksum(section, self.number, out) {
             Ok(())
         } else {
-            Err(self.corrupt(section, start, "checksum mismatch"))
+            Err(self.corruption_error(section, start, "checksum mismatch"))
         }
     }
 
     /// Creates the error for a corrupt section.
-    pub(crate) fn corrupt(&self, section: Section, offset: u64, reason: &'static str) -> JournalError {
+    pub(crate) fn corruption_error(
+        &self,
+        section: FileSection,
+        offset: u64,
+        reason: &'static str,
+    ) -> JournalError {
         JournalError::Corrupt { file: self.path.to_path_buf(), section, offset, reason }
     }
 
     /// Creates the error for a section with a valid checksum but malformed content.
-    pub(crate) fn malformed(&self, section: Section, start: u64, malformed: Malformed) -> JournalError {
+    pub(crate) fn malformed_error(
+        &self,
+        section: FileSection,
+        start: u64,
+        malformed: MalformedError,
+    ) -> JournalError {
         let offset = start.saturating_add(u64::try_from(malformed.offset).unwrap_or(0));
-        self.corrupt(section, offset, "the checksum is valid but the content is malformed")
+        self.corruption_error(section, offset, "the checksum is valid but the content is malformed")
     }
 }
 
 /// Returns the range at `index`, given a list of end offsets whose first range starts at `start`.
-pub(crate) fn range_of(start: u32, ends: &[u32], index: u32) -> Option<Range<u64>> {
-    let end = *ends.get(wide(index))?;
+pub(crate) fn range_from_ends(start: u32, ends: &[u32], index: u32) -> Option<Range<u64>> {
+    let end = *ends.get(u32_to_usize(index))?;
     let range_start =
-        index.checked_sub(1).map_or(Some(start), |previous| ends.get(wide(previous)).copied())?;
+        index.checked_sub(1).map_or(Some(start), |previous| ends.get(u32_to_usize(previous)).copied())?;
     Some(u64::from(range_start)..u64::from(end))
 }

@@ -1,7 +1,7 @@
 //! The totals of a segment's transfers by ledger and code, so that a sum over years reads only one line of
 //! each directory and the blocks at the two ends of the range.
 
-use super::bits::{Cursor, Malformed, narrow, put_varint};
+use super::bits::{ByteCursor, MalformedError, put_varint, usize_to_u32};
 use fen_book::{Amount, Transfer, TransferFlags};
 
 /// Maximum number of ledger and code pairs for which a segment stores totals. Beyond that, its blocks must be
@@ -10,15 +10,15 @@ const SUMS_MAX: usize = 64;
 
 /// A count of transfers and their total.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Flow {
+pub struct TransferTotal {
     /// Number of transfers.
     pub count: u32,
     /// The total, in minor units.
     pub amount: u128,
 }
 
-impl Flow {
-    fn add(&mut self, amount: Amount) -> Option<()> {
+impl TransferTotal {
+    fn add_transfer(&mut self, amount: Amount) -> Option<()> {
         self.count = self.count.checked_add(1)?;
         self.amount = self.amount.checked_add(amount.get())?;
         Some(())
@@ -33,14 +33,14 @@ pub struct CodeFlow {
     /// The transfers' code.
     pub code: u16,
     /// The posted transfers: plain transfers and the posted amounts of pending ones.
-    pub posted: Flow,
+    pub posted: TransferTotal,
     /// The pending transfers.
-    pub reserved: Flow,
+    pub reserved: TransferTotal,
 }
 
 impl CodeFlow {
     /// Returns the flow of one transfer, or `None` if it neither posts nor reserves anything.
-    pub fn of(ledger: u32, code: u16, flags: TransferFlags, amount: Amount) -> Option<Self> {
+    pub fn from_transfer(ledger: u32, code: u16, flags: TransferFlags, amount: Amount) -> Option<Self> {
         let release_flags = TransferFlags::VOID_PENDING_TRANSFER.with(TransferFlags::EXPIRY);
         let non_money_flags = TransferFlags::BURNED.with(TransferFlags::NON_MONEY);
         if flags.intersects(release_flags.with(non_money_flags)) {
@@ -48,14 +48,14 @@ impl CodeFlow {
         }
         let mut flow = Self { ledger, code, ..Self::default() };
         if flags.contains(TransferFlags::PENDING) {
-            flow.reserved.add(amount)?;
+            flow.reserved.add_transfer(amount)?;
         } else {
-            flow.posted.add(amount)?;
+            flow.posted.add_transfer(amount)?;
         }
         Some(flow)
     }
 
-    fn include(&mut self, other: &Self) -> Option<()> {
+    fn add_flow(&mut self, other: &Self) -> Option<()> {
         for (flow, added) in [(&mut self.posted, other.posted), (&mut self.reserved, other.reserved)] {
             flow.count = flow.count.checked_add(added.count)?;
             flow.amount = flow.amount.checked_add(added.amount)?;
@@ -69,10 +69,11 @@ impl CodeFlow {
 pub(crate) type SegmentSums = Option<Vec<CodeFlow>>;
 
 /// Adds records to the totals.
-pub(crate) fn with_records(mut sums: Vec<CodeFlow>, records: &[Transfer]) -> SegmentSums {
+pub(crate) fn add_records_to_sums(mut sums: Vec<CodeFlow>, records: &[Transfer]) -> SegmentSums {
     let mut last = 0;
     for record in records {
-        let flow = CodeFlow::of(record.ledger.get(), record.code.get(), record.flags, record.amount);
+        let flow =
+            CodeFlow::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         let Some(flow) = flow else { continue };
         let key = (flow.ledger, flow.code);
         // Most records have the same ledger and code as the previous one.
@@ -89,7 +90,7 @@ pub(crate) fn with_records(mut sums: Vec<CodeFlow>, records: &[Transfer]) -> Seg
                 }
             };
         }
-        sums.get_mut(last)?.include(&flow)?;
+        sums.get_mut(last)?.add_flow(&flow)?;
     }
     Some(sums)
 }
@@ -97,7 +98,7 @@ pub(crate) fn with_records(mut sums: Vec<CodeFlow>, records: &[Transfer]) -> Seg
 pub(crate) fn encode(sums: &SegmentSums, out: &mut Vec<u8>) {
     out.push(u8::from(sums.is_some()));
     let Some(sums) = sums else { return };
-    put_varint(u128::from(narrow(sums.len())), out);
+    put_varint(u128::from(usize_to_u32(sums.len())), out);
     for sum in sums {
         put_varint(u128::from(sum.ledger), out);
         put_varint(u128::from(sum.code), out);
@@ -109,18 +110,18 @@ pub(crate) fn encode(sums: &SegmentSums, out: &mut Vec<u8>) {
 }
 
 /// Decodes the output of [`encode`]. A segment sealed before totals were introduced has none.
-pub(crate) fn decode(cursor: &mut Cursor<'_>) -> Result<SegmentSums, Malformed> {
-    if cursor.is_at_end() || cursor.byte()? == 0 {
+pub(crate) fn decode(cursor: &mut ByteCursor<'_>) -> Result<SegmentSums, MalformedError> {
+    if cursor.is_at_end() || cursor.read_byte()? == 0 {
         return Ok(None);
     }
-    let malformed = cursor.malformed();
+    let malformed = cursor.malformed_error();
     let to_u32 = |value: u64| u32::try_from(value).map_err(|_| malformed);
     let mut sums = Vec::new();
-    for _ in 0..cursor.count(SUMS_MAX)? {
-        let mut sum = CodeFlow { ledger: to_u32(cursor.varint()?)?, ..CodeFlow::default() };
-        sum.code = u16::try_from(cursor.varint()?).map_err(|_| malformed)?;
+    for _ in 0..cursor.read_bounded_count(SUMS_MAX)? {
+        let mut sum = CodeFlow { ledger: to_u32(cursor.read_varint()?)?, ..CodeFlow::default() };
+        sum.code = u16::try_from(cursor.read_varint()?).map_err(|_| malformed)?;
         for flow in [&mut sum.posted, &mut sum.reserved] {
-            flow.count = to_u32(cursor.varint()?)?;
+            flow.count = to_u32(cursor.read_varint()?)?;
             flow.amount = cursor.wide_varint()?;
         }
         sums.push(sum);

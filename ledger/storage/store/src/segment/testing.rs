@@ -1,6 +1,6 @@
 //! Generates chunks for tests and benchmarks from a small seeded bank that produces every kind of record.
 
-use super::narrow;
+use super::usize_to_u32;
 use fen_book::{
     Account, AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, Code, LedgerCode, NO_SLOT, OpeningBalance,
     PartPost, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
@@ -9,15 +9,15 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// How transfer ids are chosen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Ids {
+pub(crate) enum TransferIdOrder {
     Sequential,
     Random,
 }
 
 /// A bank that generates consecutive chunks and tracks balances with simple rules.
-pub(crate) struct Bank {
+pub(crate) struct TestChunkGenerator {
     seed: u64,
-    ids: Ids,
+    ids: TransferIdOrder,
     accounts: Vec<Account>,
     pendings: VecDeque<Transfer>,
     next_chunk: u32,
@@ -27,8 +27,8 @@ pub(crate) struct Bank {
     special_percent: u64,
 }
 
-impl Bank {
-    pub(crate) fn new(seed: u64, accounts: u32, ids: Ids, special_percent: u64) -> Self {
+impl TestChunkGenerator {
+    pub(crate) fn new(seed: u64, accounts: u32, ids: TransferIdOrder, special_percent: u64) -> Self {
         let account = |slot: u32| Account {
             id: AccountId::new(u128::from(slot) + 1_000_001),
             ledger: LedgerCode::new(156),
@@ -47,7 +47,7 @@ impl Bank {
     }
 
     /// Advances the splitmix generator.
-    pub(crate) fn random(&mut self) -> u64 {
+    pub(crate) fn next_random(&mut self) -> u64 {
         self.seed = self.seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.seed;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -55,38 +55,38 @@ impl Bank {
         mixed ^ (mixed >> 31)
     }
 
-    fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.random() % u64::try_from(bound).unwrap()).unwrap()
+    fn random_below(&mut self, bound: usize) -> usize {
+        usize::try_from(self.next_random() % u64::try_from(bound).unwrap()).unwrap()
     }
 
     pub(crate) fn account(&self, slot: u32) -> &Account {
-        &self.accounts[super::wide(slot)]
+        &self.accounts[super::u32_to_usize(slot)]
     }
 
     fn id(&mut self) -> TransferId {
         self.next_id += 1;
         TransferId::new(match self.ids {
-            Ids::Sequential => self.next_id,
-            Ids::Random => u128::from(self.random()) << 64 | u128::from(self.random()),
+            TransferIdOrder::Sequential => self.next_id,
+            TransferIdOrder::Random => u128::from(self.next_random()) << 64 | u128::from(self.next_random()),
         })
     }
 
-    fn plain(&mut self) -> Transfer {
-        let debit = self.below(self.accounts.len());
-        let credit = (debit + 1 + self.below(self.accounts.len() - 1)) % self.accounts.len();
+    fn next_plain_transfer(&mut self) -> Transfer {
+        let debit = self.random_below(self.accounts.len());
+        let credit = (debit + 1 + self.random_below(self.accounts.len() - 1)) % self.accounts.len();
         Transfer {
             id: self.id(),
             debit_account_id: self.accounts[debit].id,
             credit_account_id: self.accounts[credit].id,
-            amount: Amount::new(u128::from(self.random() % 100_000)),
-            user_data_64: if self.special_percent == 0 { 0 } else { self.random() % 5 },
+            amount: Amount::new(u128::from(self.next_random() % 100_000)),
+            user_data_64: if self.special_percent == 0 { 0 } else { self.next_random() % 5 },
             ledger: LedgerCode::new(156),
-            code: Code::new(u16::try_from(1 + self.random() % 4).unwrap()),
+            code: Code::new(u16::try_from(1 + self.next_random() % 4).unwrap()),
             ..Transfer::default()
         }
     }
 
-    fn resolution(&mut self, kind: u64) -> Option<(Transfer, Amount)> {
+    fn next_resolution(&mut self, kind: u64) -> Option<(Transfer, Amount)> {
         let pending = self.pendings.pop_front()?;
         let mut record = Transfer {
             id: TransferId::ZERO,
@@ -109,13 +109,13 @@ impl Bank {
     }
 
     /// Returns the next record and the reserved amount that it releases.
-    fn record(&mut self) -> (Transfer, Amount) {
-        if self.random() % 100 >= self.special_percent {
-            return (self.plain(), Amount::ZERO);
+    fn next_record(&mut self) -> (Transfer, Amount) {
+        if self.next_random() % 100 >= self.special_percent {
+            return (self.next_plain_transfer(), Amount::ZERO);
         }
-        match self.random() % 12 {
+        match self.next_random() % 12 {
             kind @ 0..8 => {
-                if let Some(resolution) = self.resolution(kind) {
+                if let Some(resolution) = self.next_resolution(kind) {
                     return resolution;
                 }
             }
@@ -125,7 +125,7 @@ impl Bank {
             }
             _ => {}
         }
-        let mut pending = self.plain();
+        let mut pending = self.next_plain_transfer();
         pending.flags = TransferFlags::PENDING;
         pending.timeout = TimeoutSeconds::new(3_600);
         self.pendings.push_back(pending);
@@ -133,7 +133,7 @@ impl Bank {
     }
 
     /// Generates the next chunk and the ids of the accounts that it touches.
-    pub(crate) fn chunk(&mut self) -> (Chunk, Vec<AccountId>) {
+    pub(crate) fn generate_chunk(&mut self) -> (Chunk, Vec<AccountId>) {
         let mut chunk = Chunk {
             number: self.next_chunk,
             records: Vec::with_capacity(CHUNK_RECORDS),
@@ -145,11 +145,11 @@ impl Bank {
         let mut ids = Vec::new();
         for position in 0..CHUNK_RECORDS {
             self.timestamp += if position % 8_189 == 0 { 4_000_000 } else { 1 };
-            let (mut record, released) = self.record();
+            let (mut record, released) = self.next_record();
             record.timestamp = Timestamp::new(self.timestamp);
             if released > record.amount {
                 let part =
-                    PartPost { pending_amount: released, position: narrow(position), reserved: [0; 3] };
+                    PartPost { pending_amount: released, position: usize_to_u32(position), reserved: [0; 3] };
                 chunk.part_posts.push(part);
             }
             let mut slots = [NO_SLOT; 2];
@@ -157,9 +157,9 @@ impl Bank {
                 for (slot, id) in slots.iter_mut().zip([record.debit_account_id, record.credit_account_id]) {
                     let index = u32::try_from(id.get() - 1_000_001).unwrap();
                     *slot = AccountSlot::new(index);
-                    self.touch(index, &mut chunk, &mut ids);
+                    self.touch_account(index, &mut chunk, &mut ids);
                 }
-                self.post(&record, released);
+                self.post_record(&record, released);
             }
             chunk.records.push(record);
             chunk.slots.push(slots);
@@ -167,8 +167,8 @@ impl Bank {
         (chunk, ids)
     }
 
-    fn touch(&mut self, slot: u32, chunk: &mut Chunk, ids: &mut Vec<AccountId>) {
-        let account = &mut self.accounts[super::wide(slot)];
+    fn touch_account(&mut self, slot: u32, chunk: &mut Chunk, ids: &mut Vec<AccountId>) {
+        let account = &mut self.accounts[super::u32_to_usize(slot)];
         if account.reserved != chunk.number + 1 {
             let previous = account.reserved;
             let slot = AccountSlot::new(slot);
@@ -178,7 +178,7 @@ impl Bank {
         }
     }
 
-    fn post(&mut self, record: &Transfer, released: Amount) {
+    fn post_record(&mut self, record: &Transfer, released: Amount) {
         let index = |id: AccountId| usize::try_from(id.get() - 1_000_001).unwrap();
         let add = |amount: Amount, by: Amount| amount.checked_add(by).unwrap();
         let (debit, credit) = (index(record.debit_account_id), index(record.credit_account_id));
@@ -208,7 +208,7 @@ pub(crate) fn positions_by_slot(chunk: &Chunk) -> BTreeMap<u32, Vec<u32>> {
     let mut positions: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for (position, slots) in chunk.slots.iter().enumerate() {
         for slot in slots.iter().filter(|slot| **slot != NO_SLOT) {
-            positions.entry(slot.get()).or_default().push(narrow(position));
+            positions.entry(slot.get()).or_default().push(usize_to_u32(position));
         }
     }
     positions

@@ -1,7 +1,7 @@
 //! The zone map of a segment: the ranges of its values, so that a query can skip the segment without reading
 //! it.
 
-use super::bits::{Cursor, Malformed, narrow, put_varint};
+use super::bits::{ByteCursor, MalformedError, put_varint, usize_to_u32};
 use super::sums::{self, CodeFlow};
 use fen_book::{QueryFilter, Timestamp, Transfer, TransferId};
 
@@ -10,15 +10,15 @@ const LISTED_MAX: usize = 16;
 
 /// The minimum and maximum value of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Span<T> {
+pub struct ValueSpan<T> {
     /// The minimum.
     pub min: T,
     /// The maximum.
     pub max: T,
 }
 
-impl<T: Copy + Ord> Span<T> {
-    const fn of(value: T) -> Self {
+impl<T: Copy + Ord> ValueSpan<T> {
+    const fn from_value(value: T) -> Self {
         Self { min: value, max: value }
     }
 
@@ -35,28 +35,28 @@ impl<T: Copy + Ord> Span<T> {
 
 /// The value ranges of a segment's transfers. Burned ids and expiries count only towards timestamps and ids.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Zone {
+pub struct ZoneMap {
     /// The range of timestamps of all records.
-    pub timestamps: Span<Timestamp>,
+    pub timestamps: ValueSpan<Timestamp>,
     /// The range of ids of all records that have one.
-    pub ids: Option<Span<TransferId>>,
+    pub ids: Option<ValueSpan<TransferId>>,
     /// Number of records that are transfers.
     pub transfers: u32,
     /// The ranges of the queryable fields.
-    pub fields: Option<Fields>,
+    pub fields: Option<FieldSpans>,
     /// The transfers' totals, sorted by ledger and code; `None` if there are too many to store.
     pub sums: Option<Vec<CodeFlow>>,
 }
 
 /// The value ranges of the fields that a query can filter on.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Fields {
+pub struct FieldSpans {
     /// The range of the 128-bit user data.
-    pub user_data_128: Span<u128>,
+    pub user_data_128: ValueSpan<u128>,
     /// The range of the 64-bit user data.
-    pub user_data_64: Span<u64>,
+    pub user_data_64: ValueSpan<u64>,
     /// The range of the 32-bit user data.
-    pub user_data_32: Span<u32>,
+    pub user_data_32: ValueSpan<u32>,
     /// All ledgers in ascending order; `None` if there are more than sixteen.
     pub ledgers: Option<Vec<u32>>,
     /// All codes in ascending order; `None` if there are more than sixteen.
@@ -75,11 +75,11 @@ fn add_to_list(listed: &mut Option<Vec<u32>>, value: u32) {
     }
 }
 
-impl Zone {
+impl ZoneMap {
     /// Returns the zone of a segment whose first record, still to be added, has this timestamp.
     pub(crate) fn starting_at(timestamp: Timestamp) -> Self {
         Self {
-            timestamps: Span::of(timestamp),
+            timestamps: ValueSpan::from_value(timestamp),
             ids: None,
             transfers: 0,
             fields: None,
@@ -88,18 +88,18 @@ impl Zone {
     }
 
     /// Extends the zone by these records.
-    pub(crate) fn add(&mut self, records: &[Transfer]) {
+    pub(crate) fn add_records(&mut self, records: &[Transfer]) {
         for record in records {
             self.timestamps.widen(record.timestamp);
             if !record.id.is_zero() {
-                self.ids.get_or_insert(Span::of(record.id)).widen(record.id);
+                self.ids.get_or_insert(ValueSpan::from_value(record.id)).widen(record.id);
             }
             if record.is_transfer() {
                 self.transfers += 1;
-                self.fields.get_or_insert_with(|| Fields::of(record)).widen(record);
+                self.fields.get_or_insert_with(|| FieldSpans::from_record(record)).widen(record);
             }
         }
-        self.sums = self.sums.take().and_then(|sums| sums::with_records(sums, records));
+        self.sums = self.sums.take().and_then(|sums| sums::add_records_to_sums(sums, records));
     }
 
     /// Returns whether a transfer in the segment may match the filter; `false` is definite.
@@ -128,25 +128,27 @@ impl Zone {
         sums::encode(&self.sums, out);
     }
 
-    pub(crate) fn decode(cursor: &mut Cursor<'_>, records: usize) -> Result<Self, Malformed> {
-        let timestamps =
-            Span { min: Timestamp::new(cursor.varint()?), max: Timestamp::new(cursor.varint()?) };
-        let ids = match cursor.byte()? {
+    pub(crate) fn decode(cursor: &mut ByteCursor<'_>, records: usize) -> Result<Self, MalformedError> {
+        let timestamps = ValueSpan {
+            min: Timestamp::new(cursor.read_varint()?),
+            max: Timestamp::new(cursor.read_varint()?),
+        };
+        let ids = match cursor.read_byte()? {
             0 => None,
-            _ => Some(Span {
+            _ => Some(ValueSpan {
                 min: TransferId::new(cursor.wide_varint()?),
                 max: TransferId::new(cursor.wide_varint()?),
             }),
         };
-        let transfers = narrow(cursor.count(records)?);
-        let fields = if transfers == 0 { None } else { Some(Fields::decode(cursor)?) };
+        let transfers = usize_to_u32(cursor.read_bounded_count(records)?);
+        let fields = if transfers == 0 { None } else { Some(FieldSpans::decode(cursor)?) };
         let sums = sums::decode(cursor)?;
         Ok(Self { timestamps, ids, transfers, fields, sums })
     }
 }
 
 /// Returns whether a timestamp range overlaps a filter's inclusive bounds, where zero means unbounded.
-pub(crate) fn timestamps_overlap(timestamps: &Span<Timestamp>, min: Timestamp, max: Timestamp) -> bool {
+pub(crate) fn timestamps_overlap(timestamps: &ValueSpan<Timestamp>, min: Timestamp, max: Timestamp) -> bool {
     timestamps.max >= min && (max.is_zero() || timestamps.min <= max)
 }
 
@@ -154,12 +156,12 @@ fn may_contain(listed: Option<&Vec<u32>>, value: u32) -> bool {
     listed.is_none_or(|values| values.binary_search(&value).is_ok())
 }
 
-impl Fields {
-    fn of(record: &Transfer) -> Self {
+impl FieldSpans {
+    fn from_record(record: &Transfer) -> Self {
         Self {
-            user_data_128: Span::of(record.user_data_128),
-            user_data_64: Span::of(record.user_data_64),
-            user_data_32: Span::of(record.user_data_32),
+            user_data_128: ValueSpan::from_value(record.user_data_128),
+            user_data_64: ValueSpan::from_value(record.user_data_64),
+            user_data_32: ValueSpan::from_value(record.user_data_32),
             ledgers: Some(Vec::new()),
             codes: Some(Vec::new()),
         }
@@ -195,16 +197,16 @@ impl Fields {
         }
     }
 
-    fn decode(cursor: &mut Cursor<'_>) -> Result<Self, Malformed> {
-        let user_data_128 = Span { min: cursor.wide_varint()?, max: cursor.wide_varint()? };
-        let user_data_64 = Span { min: cursor.varint()?, max: cursor.varint()? };
-        let user_data_32 = Span { min: read_u32(cursor)?, max: read_u32(cursor)? };
+    fn decode(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
+        let user_data_128 = ValueSpan { min: cursor.wide_varint()?, max: cursor.wide_varint()? };
+        let user_data_64 = ValueSpan { min: cursor.read_varint()?, max: cursor.read_varint()? };
+        let user_data_32 = ValueSpan { min: read_u32(cursor)?, max: read_u32(cursor)? };
         let mut decoded_lists = [None, None];
         for listed in &mut decoded_lists {
-            let count = cursor.count(LISTED_MAX)?;
+            let count = cursor.read_bounded_count(LISTED_MAX)?;
             if count > 0 {
                 *listed =
-                    Some((0..count).map(|_| read_u32(cursor)).collect::<Result<Vec<u32>, Malformed>>()?);
+                    Some((0..count).map(|_| read_u32(cursor)).collect::<Result<Vec<u32>, MalformedError>>()?);
             }
         }
         let [ledgers, codes] = decoded_lists;
@@ -212,7 +214,7 @@ impl Fields {
     }
 }
 
-fn read_u32(cursor: &mut Cursor<'_>) -> Result<u32, Malformed> {
-    let malformed = cursor.malformed();
-    u32::try_from(cursor.varint()?).map_err(|_| malformed)
+fn read_u32(cursor: &mut ByteCursor<'_>) -> Result<u32, MalformedError> {
+    let malformed = cursor.malformed_error();
+    u32::try_from(cursor.read_varint()?).map_err(|_| malformed)
 }

@@ -112,7 +112,7 @@ pub enum WalError {
 }
 
 impl WalError {
-    pub(super) fn disk(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
+    pub(super) fn io_error_mapper(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
         let file = file.to_owned();
         move |source| Self::Disk { file, operation, source }
     }

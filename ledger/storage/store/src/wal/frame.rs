@@ -1,6 +1,8 @@
 //! Frames: a 64-byte header, then the body, zero-padded to a multiple of 64 bytes.
 
-use super::{BODY_BYTES_MAX, Control, Entry, GroupId, LogIndex, Position, RecoveredFrame, SegmentNumber};
+use super::{
+    BODY_BYTES_MAX, FramePosition, GroupId, LogIndex, RecoveredFrame, SegmentNumber, WalControl, WalEntry,
+};
 use fen_book::Timestamp;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -16,7 +18,7 @@ pub(super) const fn frame_bytes(body: usize) -> usize {
 }
 
 /// Returns the checksum that the log uses for bodies (CRC-32C, Castagnoli).
-pub fn checksum_of(body: &[u8]) -> u32 {
+pub fn compute_body_checksum(body: &[u8]) -> u32 {
     crc32c::crc32c(body)
 }
 
@@ -36,7 +38,7 @@ pub(super) enum FrameType {
 }
 
 impl FrameType {
-    fn of(number: u8) -> Option<Self> {
+    fn from_number(number: u8) -> Option<Self> {
         const ALL: [FrameType; 7] = [
             FrameType::Entry,
             FrameType::Keep,
@@ -58,7 +60,7 @@ impl FrameType {
 /// A frame's header in its on-disk, little-endian layout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(super) struct Header {
+pub(super) struct WalFrameHeader {
     /// The checksum of the log's identity and all following header fields.
     checksum: u32,
     pub(super) body_checksum: u32,
@@ -76,7 +78,7 @@ pub(super) struct Header {
     last: u8,
 }
 
-const _: () = assert!(size_of::<Header>() == HEADER_BYTES);
+const _: () = assert!(size_of::<WalFrameHeader>() == HEADER_BYTES);
 
 /// The point at which a frame was written: the log's epoch and the batch, compared in that order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -85,7 +87,7 @@ pub(super) struct WritePoint {
     pub(super) batch: u64,
 }
 
-impl Header {
+impl WalFrameHeader {
     fn blank(class: FrameType) -> Self {
         Self {
             checksum: 0,
@@ -105,11 +107,11 @@ impl Header {
     }
 
     /// Creates a marker without a body: [`FrameType::Start`] or [`FrameType::Settled`].
-    pub(super) fn mark(class: FrameType) -> Self {
+    pub(super) fn for_marker(class: FrameType) -> Self {
         Self::blank(class)
     }
 
-    pub(super) fn entry(entry: &Entry<'_>) -> Self {
+    pub(super) fn for_entry(entry: &WalEntry<'_>) -> Self {
         Self {
             index: entry.index.get(),
             term: entry.term,
@@ -120,18 +122,18 @@ impl Header {
         }
     }
 
-    pub(super) fn control(control: &Control<'_>) -> Self {
+    pub(super) fn for_control(control: &WalControl<'_>) -> Self {
         match *control {
-            Control::Keep { group, name, body: _ } => {
+            WalControl::Keep { group, name, body: _ } => {
                 Self { group: group.get(), kind: name, ..Self::blank(FrameType::Keep) }
             }
-            Control::Truncate { group, from } => {
+            WalControl::Truncate { group, from } => {
                 Self { group: group.get(), index: from.get(), ..Self::blank(FrameType::Truncate) }
             }
-            Control::Purge { group, up_to, term } => {
+            WalControl::Purge { group, up_to, term } => {
                 Self { group: group.get(), index: up_to.get(), term, ..Self::blank(FrameType::Purge) }
             }
-            Control::Forget { group } => Self { group: group.get(), ..Self::blank(FrameType::Forget) },
+            WalControl::Forget { group } => Self { group: group.get(), ..Self::blank(FrameType::Forget) },
         }
     }
 
@@ -139,7 +141,7 @@ impl Header {
     pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: WritePoint, body: &[u8]) {
         assert!(body.len() <= BODY_BYTES_MAX, "the body's length was already checked against the limit");
         self.length = u32::try_from(body.len()).unwrap_or(u32::MAX);
-        self.body_checksum = checksum_of(body);
+        self.body_checksum = compute_body_checksum(body);
         self.segment = segment.get();
         self.epoch = write_point.epoch;
         self.batch = write_point.batch;
@@ -179,7 +181,7 @@ impl Header {
             && header.checksum == header.expected_checksum(identity)
             && header.last <= 1
             && usize::try_from(header.length).is_ok_and(|length| length <= BODY_BYTES_MAX);
-        (is_valid && FrameType::of(header.class).is_some()).then_some(header)
+        (is_valid && FrameType::from_number(header.class).is_some()).then_some(header)
     }
 
     /// Returns the body's length.
@@ -193,8 +195,8 @@ impl Header {
     }
 
     /// Returns the position of this frame if it starts at `offset`.
-    pub(super) fn position(&self, offset: u64) -> Position {
-        Position {
+    pub(super) fn position_at(&self, offset: u64) -> FramePosition {
+        FramePosition {
             segment: SegmentNumber::new(self.segment),
             offset: u32::try_from(offset).unwrap_or(u32::MAX),
             length: self.length,
@@ -205,15 +207,15 @@ impl Header {
     pub(super) fn recovered_frame<'a>(&self, body: &'a [u8]) -> Option<RecoveredFrame<'a>> {
         let group = GroupId::new(self.group);
         let index = LogIndex::new(self.index);
-        let control = match FrameType::of(self.class)? {
+        let control = match FrameType::from_number(self.class)? {
             FrameType::Entry => {
                 let (term, kind, timestamp) = (self.term, self.kind, Timestamp::new(self.timestamp));
-                return Some(RecoveredFrame::Entry(Entry { group, index, term, kind, timestamp, body }));
+                return Some(RecoveredFrame::Entry(WalEntry { group, index, term, kind, timestamp, body }));
             }
-            FrameType::Keep => Control::Keep { group, name: self.kind, body },
-            FrameType::Truncate => Control::Truncate { group, from: index },
-            FrameType::Purge => Control::Purge { group, up_to: index, term: self.term },
-            FrameType::Forget => Control::Forget { group },
+            FrameType::Keep => WalControl::Keep { group, name: self.kind, body },
+            FrameType::Truncate => WalControl::Truncate { group, from: index },
+            FrameType::Purge => WalControl::Purge { group, up_to: index, term: self.term },
+            FrameType::Forget => WalControl::Forget { group },
             FrameType::Start | FrameType::Settled => return None,
         };
         Some(RecoveredFrame::Control(control))
@@ -225,13 +227,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const IDENTITY: u64 = 7;
-    const SEGMENT: SegmentNumber = SegmentNumber::new(3);
+    const SAMPLE_IDENTITY: u64 = 7;
+    const SAMPLE_SEGMENT: SegmentNumber = SegmentNumber::new(3);
 
-    fn sealed(entry: &Entry<'_>) -> Header {
-        let mut header = Header::entry(entry);
-        header.set_location(SEGMENT, WritePoint { epoch: 2, batch: 9 }, entry.body);
-        header.seal(IDENTITY);
+    fn sealed_header(entry: &WalEntry<'_>) -> WalFrameHeader {
+        let mut header = WalFrameHeader::for_entry(entry);
+        header.set_location(SAMPLE_SEGMENT, WritePoint { epoch: 2, batch: 9 }, entry.body);
+        header.seal(SAMPLE_IDENTITY);
         header
     }
 
@@ -239,7 +241,7 @@ mod tests {
     fn frame_type_numbers_are_stable() {
         for number in 0..=u8::MAX {
             assert_eq!(
-                FrameType::of(number).map(FrameType::number),
+                FrameType::from_number(number).map(FrameType::number),
                 (1..=7).contains(&number).then_some(number)
             );
         }
@@ -248,7 +250,7 @@ mod tests {
     proptest! {
         #[test]
         fn arbitrary_bytes_do_not_decode(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-            prop_assert_eq!(Header::decode(&bytes, IDENTITY, SEGMENT), None);
+            prop_assert_eq!(WalFrameHeader::decode(&bytes, SAMPLE_IDENTITY, SAMPLE_SEGMENT), None);
         }
 
         #[test]
@@ -258,27 +260,27 @@ mod tests {
             bit in 0..HEADER_BYTES * 8,
         ) {
             let (group, index, timestamp) = (GroupId::new(group), LogIndex::new(index), Timestamp::new(timestamp));
-            let entry = Entry { group, index, term, kind, timestamp, body: &body };
-            let header = sealed(&entry);
+            let entry = WalEntry { group, index, term, kind, timestamp, body: &body };
+            let header = sealed_header(&entry);
             let mut bytes = header.as_bytes().to_vec();
-            let decoded = Header::decode(&bytes, IDENTITY, SEGMENT).unwrap();
+            let decoded = WalFrameHeader::decode(&bytes, SAMPLE_IDENTITY, SAMPLE_SEGMENT).unwrap();
             prop_assert_eq!(decoded.recovered_frame(&body), Some(RecoveredFrame::Entry(entry)));
-            prop_assert_eq!(decoded.body_checksum, checksum_of(&body));
+            prop_assert_eq!(decoded.body_checksum, compute_body_checksum(&body));
 
-            prop_assert_eq!(Header::decode(&bytes, IDENTITY + 1, SEGMENT), None);
-            prop_assert_eq!(Header::decode(&bytes, IDENTITY, SEGMENT.next()), None);
-            prop_assert_eq!(Header::decode(&bytes[..HEADER_BYTES - 1], IDENTITY, SEGMENT), None);
+            prop_assert_eq!(WalFrameHeader::decode(&bytes, SAMPLE_IDENTITY + 1, SAMPLE_SEGMENT), None);
+            prop_assert_eq!(WalFrameHeader::decode(&bytes, SAMPLE_IDENTITY, SAMPLE_SEGMENT.next()), None);
+            prop_assert_eq!(WalFrameHeader::decode(&bytes[..HEADER_BYTES - 1], SAMPLE_IDENTITY, SAMPLE_SEGMENT), None);
             bytes[bit / 8] ^= 1 << (bit % 8);
-            prop_assert_eq!(Header::decode(&bytes, IDENTITY, SEGMENT), None);
+            prop_assert_eq!(WalFrameHeader::decode(&bytes, SAMPLE_IDENTITY, SAMPLE_SEGMENT), None);
         }
 
         /// The limits are enforced even if the checksum is valid.
         #[test]
         fn limits_apply_even_with_a_valid_checksum(fields in proptest::collection::vec(any::<u8>(), HEADER_BYTES)) {
-            let mut header = Header::read_from_bytes(&fields).unwrap();
-            header.segment = SEGMENT.get();
-            header.seal(IDENTITY);
-            if let Some(header) = Header::decode(header.as_bytes(), IDENTITY, SEGMENT) {
+            let mut header = WalFrameHeader::read_from_bytes(&fields).unwrap();
+            header.segment = SAMPLE_SEGMENT.get();
+            header.seal(SAMPLE_IDENTITY);
+            if let Some(header) = WalFrameHeader::decode(header.as_bytes(), SAMPLE_IDENTITY, SAMPLE_SEGMENT) {
                 prop_assert!(header.frame_bytes() <= FRAME_BYTES_MAX);
             }
         }

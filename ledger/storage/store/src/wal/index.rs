@@ -1,7 +1,7 @@
 //! An in-memory index of the location of each group's log entries. It is built during recovery and maintained
 //! alongside the log.
 
-use super::{Control, Entry, GroupId, LogIndex, Position, RecoveredFrame, SegmentNumber};
+use super::{FramePosition, GroupId, LogIndex, RecoveredFrame, SegmentNumber, WalControl, WalEntry};
 use std::collections::{BTreeMap, VecDeque};
 use thiserror::Error;
 
@@ -9,7 +9,7 @@ use thiserror::Error;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EntryLocation {
     /// The entry's position in the log.
-    pub position: Position,
+    pub position: FramePosition,
     /// The term in which the entry was proposed.
     pub term: u64,
 }
@@ -28,14 +28,14 @@ pub struct LogGapError {
 
 /// The contiguous entries of one group.
 #[derive(Default)]
-struct Group {
+struct GroupEntries {
     /// The log index of the first element of `locations`.
     first: u64,
     locations: VecDeque<EntryLocation>,
     purged: Option<(LogIndex, u64)>,
 }
 
-impl Group {
+impl GroupEntries {
     /// Returns the index that the next entry must have, or `None` if any index is allowed.
     fn next(&self) -> Option<u64> {
         if self.locations.is_empty() {
@@ -57,7 +57,7 @@ impl Group {
 /// The index of the entries of all groups.
 #[derive(Default)]
 pub struct GroupIndex {
-    groups: BTreeMap<GroupId, Group>,
+    groups: BTreeMap<GroupId, GroupEntries>,
 }
 
 impl GroupIndex {
@@ -67,15 +67,21 @@ impl GroupIndex {
     }
 
     /// Applies a frame reported by recovery.
-    pub fn observe(&mut self, position: Position, found: &RecoveredFrame<'_>) -> Result<(), LogGapError> {
+    pub fn apply_recovered_frame(
+        &mut self,
+        position: FramePosition,
+        found: &RecoveredFrame<'_>,
+    ) -> Result<(), LogGapError> {
         match *found {
-            RecoveredFrame::Entry(Entry { group, index, term, .. }) => {
+            RecoveredFrame::Entry(WalEntry { group, index, term, .. }) => {
                 self.insert(group, index, EntryLocation { position, term })?;
             }
-            RecoveredFrame::Control(Control::Truncate { group, from }) => self.truncate(group, from),
-            RecoveredFrame::Control(Control::Purge { group, up_to, term }) => self.purge(group, up_to, term),
-            RecoveredFrame::Control(Control::Forget { group }) => self.remove_group(group),
-            RecoveredFrame::Control(Control::Keep { .. }) => {}
+            RecoveredFrame::Control(WalControl::Truncate { group, from }) => self.truncate(group, from),
+            RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
+                self.purge(group, up_to, term)
+            }
+            RecoveredFrame::Control(WalControl::Forget { group }) => self.remove_group(group),
+            RecoveredFrame::Control(WalControl::Keep { .. }) => {}
         }
         Ok(())
     }
@@ -112,24 +118,24 @@ impl GroupIndex {
     }
 
     /// Returns the first entry of a group.
-    pub fn first(&self, group: GroupId) -> Option<(LogIndex, EntryLocation)> {
+    pub fn first_entry(&self, group: GroupId) -> Option<(LogIndex, EntryLocation)> {
         let entries = self.groups.get(&group)?;
         Some((entries.index_at(0), *entries.locations.front()?))
     }
 
     /// Returns the last entry of a group.
-    pub fn last(&self, group: GroupId) -> Option<(LogIndex, EntryLocation)> {
+    pub fn last_entry(&self, group: GroupId) -> Option<(LogIndex, EntryLocation)> {
         let entries = self.groups.get(&group)?;
         Some((entries.index_at(entries.locations.len().checked_sub(1)?), *entries.locations.back()?))
     }
 
     /// Returns the index and term up to which a group was purged.
-    pub fn purged(&self, group: GroupId) -> Option<(LogIndex, u64)> {
+    pub fn purge_point(&self, group: GroupId) -> Option<(LogIndex, u64)> {
         self.groups.get(&group)?.purged
     }
 
     /// Returns all known groups.
-    pub fn groups(&self) -> impl Iterator<Item = GroupId> {
+    pub fn group_ids(&self) -> impl Iterator<Item = GroupId> {
         self.groups.keys().copied()
     }
 
@@ -174,23 +180,23 @@ impl GroupIndex {
 mod tests {
     use super::*;
 
-    const GROUP: GroupId = GroupId::new(4);
+    const TEST_GROUP: GroupId = GroupId::new(4);
 
-    fn location(segment: u64) -> EntryLocation {
+    fn sample_location(segment: u64) -> EntryLocation {
         EntryLocation {
-            position: Position { segment: SegmentNumber::new(segment), offset: 64, length: 1 },
+            position: FramePosition { segment: SegmentNumber::new(segment), offset: 64, length: 1 },
             term: segment,
         }
     }
 
-    fn index(value: u64) -> LogIndex {
+    fn log_index(value: u64) -> LogIndex {
         LogIndex::new(value)
     }
 
     fn filled_index() -> GroupIndex {
         let mut entries = GroupIndex::new();
         for value in 10..20 {
-            entries.insert(GROUP, index(value), location(value / 5)).unwrap();
+            entries.insert(TEST_GROUP, log_index(value), sample_location(value / 5)).unwrap();
         }
         entries
     }
@@ -198,14 +204,14 @@ mod tests {
     #[test]
     fn entries_must_be_contiguous() {
         let mut entries = filled_index();
-        assert_eq!(entries.get(GROUP, index(13)), Some(location(2)));
-        assert_eq!(entries.get(GROUP, index(9)), None);
-        assert_eq!(entries.get(GROUP, index(20)), None);
-        assert_eq!(entries.first(GROUP), Some((index(10), location(2))));
-        assert_eq!(entries.last(GROUP), Some((index(19), location(3))));
-        let error = entries.insert(GROUP, index(21), location(4)).unwrap_err();
+        assert_eq!(entries.get(TEST_GROUP, log_index(13)), Some(sample_location(2)));
+        assert_eq!(entries.get(TEST_GROUP, log_index(9)), None);
+        assert_eq!(entries.get(TEST_GROUP, log_index(20)), None);
+        assert_eq!(entries.first_entry(TEST_GROUP), Some((log_index(10), sample_location(2))));
+        assert_eq!(entries.last_entry(TEST_GROUP), Some((log_index(19), sample_location(3))));
+        let error = entries.insert(TEST_GROUP, log_index(21), sample_location(4)).unwrap_err();
         assert_eq!(error.to_string(), "group 4: found entry 21, expected entry 20");
-        entries.insert(GroupId::new(1), index(7), location(1)).unwrap();
+        entries.insert(GroupId::new(1), log_index(7), sample_location(1)).unwrap();
         assert_eq!(entries.oldest_segment(), Some(SegmentNumber::new(1)));
         entries.remove_group(GroupId::new(1));
         assert_eq!(entries.oldest_segment(), Some(SegmentNumber::new(2)));
@@ -214,29 +220,32 @@ mod tests {
     #[test]
     fn truncated_entries_can_be_replaced() {
         let mut entries = filled_index();
-        entries.truncate(GROUP, index(15));
-        assert_eq!(entries.last(GROUP).unwrap().0, index(14));
-        entries.insert(GROUP, index(15), location(9)).unwrap();
-        assert_eq!(entries.get(GROUP, index(15)), Some(location(9)));
-        entries.truncate(GROUP, index(3));
-        assert_eq!(entries.last(GROUP), None);
-        entries.truncate(GROUP, index(99));
+        entries.truncate(TEST_GROUP, log_index(15));
+        assert_eq!(entries.last_entry(TEST_GROUP).unwrap().0, log_index(14));
+        entries.insert(TEST_GROUP, log_index(15), sample_location(9)).unwrap();
+        assert_eq!(entries.get(TEST_GROUP, log_index(15)), Some(sample_location(9)));
+        entries.truncate(TEST_GROUP, log_index(3));
+        assert_eq!(entries.last_entry(TEST_GROUP), None);
+        entries.truncate(TEST_GROUP, log_index(99));
     }
 
     #[test]
     fn purge_point_only_advances() {
         let mut entries = filled_index();
-        entries.purge(GROUP, index(14), 2);
-        entries.purge(GROUP, index(12), 1);
-        assert_eq!(entries.purged(GROUP), Some((index(14), 2)));
-        assert_eq!(entries.first(GROUP), Some((index(15), location(3))));
+        entries.purge(TEST_GROUP, log_index(14), 2);
+        entries.purge(TEST_GROUP, log_index(12), 1);
+        assert_eq!(entries.purge_point(TEST_GROUP), Some((log_index(14), 2)));
+        assert_eq!(entries.first_entry(TEST_GROUP), Some((log_index(15), sample_location(3))));
         assert_eq!(entries.oldest_segment(), Some(SegmentNumber::new(3)));
-        entries.purge(GROUP, index(100), 7);
-        assert_eq!(entries.first(GROUP), None);
-        assert!(entries.insert(GROUP, index(20), location(4)).is_ok(), "a purged entry may reappear");
-        assert_eq!(entries.last(GROUP), None);
-        assert!(entries.insert(GROUP, index(102), location(4)).is_err());
-        entries.insert(GROUP, index(101), location(4)).unwrap();
-        assert_eq!(entries.first(GROUP), Some((index(101), location(4))));
+        entries.purge(TEST_GROUP, log_index(100), 7);
+        assert_eq!(entries.first_entry(TEST_GROUP), None);
+        assert!(
+            entries.insert(TEST_GROUP, log_index(20), sample_location(4)).is_ok(),
+            "a purged entry may reappear"
+        );
+        assert_eq!(entries.last_entry(TEST_GROUP), None);
+        assert!(entries.insert(TEST_GROUP, log_index(102), sample_location(4)).is_err());
+        entries.insert(TEST_GROUP, log_index(101), sample_location(4)).unwrap();
+        assert_eq!(entries.first_entry(TEST_GROUP), Some((log_index(101), sample_location(4))));
     }
 }

@@ -1,17 +1,17 @@
 //! Reads individual entries by position, from any thread, concurrently with the writer.
 
-use super::frame::{HEADER_BYTES, Header, checksum_of};
-use super::segment::name_of;
-use super::{Entry, Position, RecoveredFrame, SegmentNumber, WalError};
-use crate::disk::{Blocks, File};
+use super::frame::{HEADER_BYTES, WalFrameHeader, compute_body_checksum};
+use super::segment::segment_file_name;
+use super::{FramePosition, RecoveredFrame, SegmentNumber, WalEntry, WalError};
+use crate::disk::{BlockAlignedBuffer, File};
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 /// The open segments of a log, shared between its writer and its readers.
 #[derive(Clone, Default)]
-pub(super) struct Segments(Arc<RwLock<BTreeMap<SegmentNumber, Arc<dyn File>>>>);
+pub(super) struct WalSegmentFiles(Arc<RwLock<BTreeMap<SegmentNumber, Arc<dyn File>>>>);
 
-impl Segments {
+impl WalSegmentFiles {
     pub(super) fn insert(&self, segment: SegmentNumber, file: Arc<dyn File>) {
         self.0.write().unwrap_or_else(PoisonError::into_inner).insert(segment, file);
     }
@@ -31,14 +31,14 @@ impl Segments {
 /// A reader of log entries. Clones share the same files.
 #[derive(Clone)]
 pub struct WalReader {
-    segments: Segments,
+    segments: WalSegmentFiles,
     identity: u64,
 }
 
 /// An entry together with the buffer that holds it. Its body is aligned to 64 bytes.
 pub struct StoredEntry {
-    header: Header,
-    frame: Blocks,
+    header: WalFrameHeader,
+    frame: BlockAlignedBuffer,
 }
 
 impl StoredEntry {
@@ -48,7 +48,7 @@ impl StoredEntry {
     }
 
     /// Returns the entry, or `None` if the position held a control frame.
-    pub fn entry(&self) -> Option<Entry<'_>> {
+    pub fn entry(&self) -> Option<WalEntry<'_>> {
         match self.header.recovered_frame(self.body())? {
             RecoveredFrame::Entry(entry) => Some(entry),
             RecoveredFrame::Control(_) => None,
@@ -63,7 +63,7 @@ impl AsRef<[u8]> for StoredEntry {
 }
 
 impl WalReader {
-    pub(super) fn new(segments: Segments, identity: u64) -> Self {
+    pub(super) fn new(segments: WalSegmentFiles, identity: u64) -> Self {
         Self { segments, identity }
     }
 
@@ -72,19 +72,21 @@ impl WalReader {
     /// # Errors
     /// Returns [`WalError::Released`] if the segment no longer exists, or [`WalError::Corrupt`] if the bytes
     /// at the position are not the expected frame.
-    pub fn read(&self, position: Position) -> Result<StoredEntry, WalError> {
-        let name = name_of(position.segment);
+    pub fn read(&self, position: FramePosition) -> Result<StoredEntry, WalError> {
+        let name = segment_file_name(position.segment);
         let released = || WalError::Released { segment: position.segment.get() };
         let file = self.segments.get(position.segment).ok_or_else(released)?;
         let body_bytes = usize::try_from(position.length).unwrap_or(usize::MAX);
-        let mut frame = Blocks::zeroed(HEADER_BYTES.saturating_add(body_bytes));
+        let mut frame = BlockAlignedBuffer::zeroed(HEADER_BYTES.saturating_add(body_bytes));
         let offset = u64::from(position.offset);
-        file.read_at(frame.as_mut_slice(), offset).map_err(WalError::disk(&name, "reading"))?;
+        file.read_at(frame.as_mut_slice(), offset).map_err(WalError::io_error_mapper(&name, "reading"))?;
 
-        let header = Header::decode(frame.as_slice(), self.identity, position.segment);
+        let header = WalFrameHeader::decode(frame.as_slice(), self.identity, position.segment);
         let reason = match header {
             Some(header) if header.length != position.length => "a different frame is at this position",
-            Some(header) if header.body_checksum == checksum_of(&frame.as_slice()[HEADER_BYTES..]) => {
+            Some(header)
+                if header.body_checksum == compute_body_checksum(&frame.as_slice()[HEADER_BYTES..]) =>
+            {
                 return Ok(StoredEntry { header, frame });
             }
             Some(_) => "checksum mismatch in the frame body",

@@ -4,10 +4,10 @@
 //! ends at the first position without a frame of the expected epoch and batch. The bytes after it determine
 //! whether that is a clean end, a torn tail or corruption (see [`SegmentScanner::check_tail`]).
 
-use super::frame::{FRAME_BYTES_MAX, HEADER_BYTES, Header, WritePoint, checksum_of};
-use super::segment::{FIRST_BATCH, SegmentInfo, name_of};
-use super::{Position, RecoveredFrame, SegmentNumber, WalError};
-use crate::disk::{BLOCK_BYTES, Blocks, File};
+use super::frame::{FRAME_BYTES_MAX, HEADER_BYTES, WalFrameHeader, WritePoint, compute_body_checksum};
+use super::segment::{FIRST_BATCH, SegmentInfo, segment_file_name};
+use super::{FramePosition, RecoveredFrame, SegmentNumber, WalError};
+use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, File};
 
 /// The number of bytes read at a time.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -22,7 +22,7 @@ static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
 /// The result of opening a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Recovery {
+pub struct WalRecovery {
     /// The oldest segment that was read.
     pub first: SegmentNumber,
     /// The segment that is now being written.
@@ -32,34 +32,34 @@ pub struct Recovery {
     /// The total size of their bodies in bytes.
     pub bytes: u64,
     /// The position at which a torn, unacknowledged commit was truncated, if any.
-    pub torn: Option<Position>,
+    pub torn: Option<FramePosition>,
     /// Whether the log was newly created.
     pub created: bool,
 }
 
 /// A callback that receives each frame. Returning an error aborts the open.
-pub(super) type FrameVisitor<'a> = dyn FnMut(Position, RecoveredFrame<'_>) -> Result<(), String> + 'a;
+pub(super) type FrameVisitor<'a> = dyn FnMut(FramePosition, RecoveredFrame<'_>) -> Result<(), String> + 'a;
 
 /// A sliding window over a file, advanced with large reads.
-struct Window<'a> {
+struct ReadWindow<'a> {
     file: &'a dyn File,
     name: &'a str,
     size: u64,
-    chunk: Blocks,
+    chunk: BlockAlignedBuffer,
     start: u64,
     filled: usize,
 }
 
-impl<'a> Window<'a> {
+impl<'a> ReadWindow<'a> {
     fn open(file: &'a dyn File, name: &'a str) -> Result<Self, WalError> {
-        let size = file.size().map_err(WalError::disk(name, "reading"))?;
+        let size = file.size().map_err(WalError::io_error_mapper(name, "reading"))?;
         let chunk_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(CHUNK_BYTES);
-        Ok(Self { file, name, size, chunk: Blocks::zeroed(chunk_bytes), start: 0, filled: 0 })
+        Ok(Self { file, name, size, chunk: BlockAlignedBuffer::zeroed(chunk_bytes), start: 0, filled: 0 })
     }
 
     /// Returns the bytes at `offset`, or `None` beyond the end of the file. Their address has the same
     /// alignment as `offset`, up to the block size.
-    fn view(&mut self, offset: u64, length: usize) -> Result<Option<&[u8]>, WalError> {
+    fn bytes_at(&mut self, offset: u64, length: usize) -> Result<Option<&[u8]>, WalError> {
         let Some(end) = offset.checked_add(length as u64).filter(|end| *end <= self.size) else {
             return Ok(None);
         };
@@ -71,7 +71,7 @@ impl<'a> Window<'a> {
     }
 }
 
-impl Window<'_> {
+impl ReadWindow<'_> {
     /// Moves the window to `start`, keeping any bytes that are already buffered.
     fn move_to(&mut self, start: u64) -> Result<(), WalError> {
         let chunk = self.chunk.as_mut_slice();
@@ -86,13 +86,13 @@ impl Window<'_> {
         let remaining = usize::try_from(self.size - start).unwrap_or(usize::MAX);
         (self.start, self.filled) = (start, remaining.min(chunk.len()));
         let read = self.file.read_once_at(&mut chunk[retained..self.filled], start + retained as u64);
-        read.map_err(WalError::disk(self.name, "reading"))
+        read.map_err(WalError::io_error_mapper(self.name, "reading"))
     }
 }
 
 /// A sequential scan of one segment.
 pub(super) struct SegmentScanner<'a> {
-    window: Window<'a>,
+    window: ReadWindow<'a>,
     identity: u64,
     opening: SegmentInfo,
     /// The expected offset of the next frame.
@@ -109,7 +109,7 @@ pub(super) struct SegmentScanner<'a> {
 
 /// The result of reading at an offset.
 enum FrameRead {
-    Frame(Header),
+    Frame(WalFrameHeader),
     Invalid(&'static str),
 }
 
@@ -120,7 +120,7 @@ impl<'a> SegmentScanner<'a> {
         opening: SegmentInfo,
         identity: u64,
     ) -> Result<Self, WalError> {
-        let window = Window::open(file, name)?;
+        let window = ReadWindow::open(file, name)?;
         let when = WritePoint { epoch: opening.when.epoch, batch: opening.when.batch - 1 };
         Ok(Self {
             window,
@@ -136,13 +136,13 @@ impl<'a> SegmentScanner<'a> {
     }
 
     /// Adds the visited frames and bytes to a report.
-    pub(super) fn add_totals_to(&self, recovery: &mut Recovery) {
+    pub(super) fn add_totals_to(&self, recovery: &mut WalRecovery) {
         recovery.frames += self.frames;
         recovery.bytes += self.bytes;
     }
 
-    fn corrupt(&self, offset: u64, reason: &'static str) -> WalError {
-        WalError::Corrupt { file: name_of(self.opening.segment), offset, reason }
+    fn corruption_error(&self, offset: u64, reason: &'static str) -> WalError {
+        WalError::Corrupt { file: segment_file_name(self.opening.segment), offset, reason }
     }
 
     /// Visits all frames up to `end`, the end offset that the next segment records for this one.
@@ -150,11 +150,11 @@ impl<'a> SegmentScanner<'a> {
         while self.offset < end {
             match self.next()? {
                 FrameRead::Frame(header) => self.visit_frame(&header, visit)?,
-                FrameRead::Invalid(reason) => return Err(self.corrupt(self.offset, reason)),
+                FrameRead::Invalid(reason) => return Err(self.corruption_error(self.offset, reason)),
             }
         }
         if self.offset > end {
-            return Err(self.corrupt(end, "a frame crosses the end of the segment"));
+            return Err(self.corruption_error(end, "a frame crosses the end of the segment"));
         }
         Ok(())
     }
@@ -163,7 +163,7 @@ impl<'a> SegmentScanner<'a> {
     pub(super) fn scan_to_tail(
         &mut self,
         visit: &mut FrameVisitor<'_>,
-    ) -> Result<Option<Position>, WalError> {
+    ) -> Result<Option<FramePosition>, WalError> {
         loop {
             match self.next()? {
                 FrameRead::Frame(header) => self.visit_frame(&header, visit)?,
@@ -173,19 +173,19 @@ impl<'a> SegmentScanner<'a> {
     }
 
     /// Returns the expected epoch and batch of the next frame.
-    fn expected(&self) -> WritePoint {
+    fn expected_write_point(&self) -> WritePoint {
         WritePoint { epoch: self.when.epoch, batch: self.when.batch + u64::from(!self.is_mid_batch) }
     }
 
     /// Reads and verifies the frame at the current offset.
     fn next(&mut self) -> Result<FrameRead, WalError> {
-        let (offset, expected, identity) = (self.offset, self.expected(), self.identity);
+        let (offset, expected, identity) = (self.offset, self.expected_write_point(), self.identity);
         let segment = self.opening.segment;
         if offset > self.opening.bytes {
             return Ok(FrameRead::Invalid("a frame starts beyond the segment size"));
         }
-        let head = self.window.view(offset, HEADER_BYTES)?.unwrap_or(&[]);
-        let Some(header) = Header::decode(head, identity, segment) else {
+        let head = self.window.bytes_at(offset, HEADER_BYTES)?.unwrap_or(&[]);
+        let Some(header) = WalFrameHeader::decode(head, identity, segment) else {
             return Ok(FrameRead::Invalid("expected a valid frame header"));
         };
         let when = header.write_point();
@@ -193,18 +193,18 @@ impl<'a> SegmentScanner<'a> {
         if when.batch != expected.batch || (when.epoch != expected.epoch && !is_new_epoch) {
             return Ok(FrameRead::Invalid("the frame belongs to a different batch or epoch than expected"));
         }
-        let Some(frame) = self.window.view(offset, header.frame_bytes())? else {
+        let Some(frame) = self.window.bytes_at(offset, header.frame_bytes())? else {
             return Ok(FrameRead::Invalid("a frame extends beyond the end of the file"));
         };
         let body = &frame[HEADER_BYTES..HEADER_BYTES + header.body_bytes()];
-        if checksum_of(body) != header.body_checksum {
+        if compute_body_checksum(body) != header.body_checksum {
             return Ok(FrameRead::Invalid("checksum mismatch in a frame body"));
         }
         Ok(FrameRead::Frame(header))
     }
 
     /// Visits the frame at the current offset, which [`Self::next`] has verified, and advances past it.
-    fn visit_frame(&mut self, header: &Header, visit: &mut FrameVisitor<'_>) -> Result<(), WalError> {
+    fn visit_frame(&mut self, header: &WalFrameHeader, visit: &mut FrameVisitor<'_>) -> Result<(), WalError> {
         let offset = self.offset;
         if !self.is_mid_batch {
             self.batch_start = offset;
@@ -215,13 +215,13 @@ impl<'a> SegmentScanner<'a> {
         if !self.is_mid_batch {
             self.offset = self.offset.next_multiple_of(BLOCK_BYTES as u64);
         }
-        let frame = self.window.view(offset, header.frame_bytes())?.unwrap_or(&[]);
+        let frame = self.window.bytes_at(offset, header.frame_bytes())?.unwrap_or(&[]);
         let body = frame.get(HEADER_BYTES..HEADER_BYTES + header.body_bytes()).unwrap_or(&[]);
         let Some(found) = header.recovered_frame(body) else { return Ok(()) };
         self.frames += 1;
         self.bytes += u64::from(header.length);
-        visit(header.position(offset), found).map_err(|reason| WalError::Rejected {
-            file: name_of(self.opening.segment),
+        visit(header.position_at(offset), found).map_err(|reason| WalError::Rejected {
+            file: segment_file_name(self.opening.segment),
             offset,
             reason,
         })
@@ -230,15 +230,15 @@ impl<'a> SegmentScanner<'a> {
     /// Examines the bytes after the last valid frame. A frame of a *later* batch proves that the missing
     /// batch was durable, so data was lost. Frames of the missing batch itself, or no frames at all, are
     /// consistent with a power failure during a commit.
-    fn check_tail(&mut self) -> Result<Option<Position>, WalError> {
-        let expected = self.expected();
+    fn check_tail(&mut self) -> Result<Option<FramePosition>, WalError> {
+        let expected = self.expected_write_point();
         let mut torn = self.is_mid_batch;
         let mut offset = self.offset;
         loop {
             let (identity, segment) = (self.identity, self.opening.segment);
             // Most of a segment was never written, so skip zeroed space a block at a time.
             let block = if offset.is_multiple_of(ZEROS.len() as u64) {
-                self.window.view(offset, ZEROS.len())?
+                self.window.bytes_at(offset, ZEROS.len())?
             } else {
                 None
             };
@@ -246,10 +246,10 @@ impl<'a> SegmentScanner<'a> {
                 offset += ZEROS.len() as u64;
                 continue;
             }
-            let Some(head) = self.window.view(offset, HEADER_BYTES)? else { break };
-            if let Some(header) = Header::decode(head, identity, segment) {
+            let Some(head) = self.window.bytes_at(offset, HEADER_BYTES)? else { break };
+            if let Some(header) = WalFrameHeader::decode(head, identity, segment) {
                 if header.write_point() > expected {
-                    return Err(self.corrupt(
+                    return Err(self.corruption_error(
                         self.offset,
                         "no valid frame at this offset, but a frame written later follows",
                     ));
@@ -259,6 +259,6 @@ impl<'a> SegmentScanner<'a> {
             offset += HEADER_BYTES as u64;
         }
         let position = u32::try_from(self.offset).unwrap_or(u32::MAX);
-        Ok(torn.then_some(Position { segment: self.opening.segment, offset: position, length: 0 }))
+        Ok(torn.then_some(FramePosition { segment: self.opening.segment, offset: position, length: 0 }))
     }
 }

@@ -2,11 +2,11 @@
 
 use super::frame::WritePoint;
 use super::{SegmentNumber, WalError, WalOptions};
-use crate::disk::{BLOCK_BYTES, Blocks, File};
+use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, File};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The format version that this release writes, which is also the newest that it can read.
-pub(super) const VERSION: u32 = 1;
+pub(super) const FORMAT_VERSION: u32 = 1;
 
 const MAGIC: [u8; 8] = *b"FEN-WAL\n";
 
@@ -17,20 +17,20 @@ pub(super) const FIRST_BATCH: u64 = BLOCK_BYTES as u64;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
 /// Returns the file name of a segment. The names sort in numeric order.
-pub(super) fn name_of(segment: SegmentNumber) -> String {
+pub(super) fn segment_file_name(segment: SegmentNumber) -> String {
     format!("{:020}.wal", segment.get())
 }
 
 /// Returns the segment number if `name` is a segment's file name.
-pub(super) fn number_of(name: &str) -> Option<SegmentNumber> {
+pub(super) fn parse_segment_file_name(name: &str) -> Option<SegmentNumber> {
     let number = SegmentNumber::new(name.strip_suffix(".wal")?.parse().ok()?);
-    (name_of(number) == name).then_some(number)
+    (segment_file_name(number) == name).then_some(number)
 }
 
 /// The little-endian header in a segment's first block. The rest of the block is zeros.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-struct Header {
+struct WalSegmentHeader {
     magic: [u8; 8],
     version: u32,
     /// The checksum of all following fields.
@@ -45,7 +45,7 @@ struct Header {
 }
 
 const CHECKSUM_FROM: usize = 16;
-const _: () = assert!(size_of::<Header>() == 64);
+const _: () = assert!(size_of::<WalSegmentHeader>() == 64);
 
 /// The decoded header of a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,10 +61,10 @@ pub(super) struct SegmentInfo {
 
 impl SegmentInfo {
     /// Encodes the first block.
-    pub(super) fn encode(&self, identity: u64) -> Blocks {
-        let mut header = Header {
+    pub(super) fn encode(&self, identity: u64) -> BlockAlignedBuffer {
+        let mut header = WalSegmentHeader {
             magic: MAGIC,
-            version: VERSION,
+            version: FORMAT_VERSION,
             checksum: 0,
             identity,
             segment: self.segment.get(),
@@ -75,33 +75,33 @@ impl SegmentInfo {
             zero: 0,
         };
         header.checksum = crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]);
-        let mut block = Blocks::zeroed(BLOCK_BYTES);
-        block.as_mut_slice()[..size_of::<Header>()].copy_from_slice(header.as_bytes());
+        let mut block = BlockAlignedBuffer::zeroed(BLOCK_BYTES);
+        block.as_mut_slice()[..size_of::<WalSegmentHeader>()].copy_from_slice(header.as_bytes());
         block
     }
 
     /// Reads the header of the file for `segment`.
     pub(super) fn read(file: &dyn File, segment: SegmentNumber, identity: u64) -> Result<Self, WalError> {
-        let read_error = |source| WalError::disk(&name_of(segment), "reading")(source);
+        let read_error = |source| WalError::io_error_mapper(&segment_file_name(segment), "reading")(source);
         let size = usize::try_from(file.size().map_err(read_error)?).unwrap_or(usize::MAX);
-        let mut bytes = [0; size_of::<Header>()];
-        let bytes = &mut bytes[..size.min(size_of::<Header>())];
+        let mut bytes = [0; size_of::<WalSegmentHeader>()];
+        let bytes = &mut bytes[..size.min(size_of::<WalSegmentHeader>())];
         file.read_at(bytes, 0).map_err(read_error)?;
         Self::decode(bytes, segment, identity)
     }
 
     /// Decodes the first bytes of the file for `segment`.
     pub(super) fn decode(block: &[u8], segment: SegmentNumber, identity: u64) -> Result<Self, WalError> {
-        let file = name_of(segment);
+        let file = segment_file_name(segment);
         let corrupt = |reason| WalError::Corrupt { file: file.clone(), offset: 0, reason };
-        let Ok((header, _)) = Header::read_from_prefix(block) else {
+        let Ok((header, _)) = WalSegmentHeader::read_from_prefix(block) else {
             return Err(corrupt("the file is shorter than a segment header"));
         };
         if header.magic != MAGIC {
             return Err(corrupt("this is not a segment of a write-ahead log"));
         }
-        if header.version > VERSION {
-            return Err(WalError::NewerFormat { file, found: header.version, supported: VERSION });
+        if header.version > FORMAT_VERSION {
+            return Err(WalError::NewerFormat { file, found: header.version, supported: FORMAT_VERSION });
         }
         if header.checksum != crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]) {
             return Err(corrupt("checksum mismatch in the segment header"));
@@ -121,7 +121,7 @@ impl SegmentInfo {
 }
 
 /// Rejects options that do not describe a valid log layout.
-pub(super) fn check(options: &WalOptions) -> Result<(), WalError> {
+pub(super) fn validate_options(options: &WalOptions) -> Result<(), WalError> {
     let block = BLOCK_BYTES as u64;
     let rule = |rule| Err(WalError::InvalidOptions { rule });
     if !options.segment_bytes.is_multiple_of(block) {
@@ -140,7 +140,7 @@ pub(super) fn check(options: &WalOptions) -> Result<(), WalError> {
 mod tests {
     use super::*;
 
-    const INFO: SegmentInfo = SegmentInfo {
+    const SAMPLE_SEGMENT_INFO: SegmentInfo = SegmentInfo {
         segment: SegmentNumber::new(12),
         bytes: 1 << 20,
         previous_end: 4096,
@@ -149,23 +149,26 @@ mod tests {
 
     #[test]
     fn names_sort_by_segment_number() {
-        assert_eq!(name_of(SegmentNumber::new(12)), "00000000000000000012.wal");
-        assert!(name_of(SegmentNumber::new(9)) < name_of(SegmentNumber::new(10)));
-        assert_eq!(number_of("00000000000000000012.wal"), Some(SegmentNumber::new(12)));
+        assert_eq!(segment_file_name(SegmentNumber::new(12)), "00000000000000000012.wal");
+        assert!(segment_file_name(SegmentNumber::new(9)) < segment_file_name(SegmentNumber::new(10)));
+        assert_eq!(parse_segment_file_name("00000000000000000012.wal"), Some(SegmentNumber::new(12)));
         for other in ["12.wal", "00000000000000000012", "spare-000001", "+0000000000000000012.wal"] {
-            assert_eq!(number_of(other), None, "{other}");
+            assert_eq!(parse_segment_file_name(other), None, "{other}");
         }
     }
 
     #[test]
     fn header_round_trips() {
-        let block = INFO.encode(5);
-        assert_eq!(SegmentInfo::decode(block.as_slice(), INFO.segment, 5).unwrap(), INFO);
+        let block = SAMPLE_SEGMENT_INFO.encode(5);
+        assert_eq!(
+            SegmentInfo::decode(block.as_slice(), SAMPLE_SEGMENT_INFO.segment, 5).unwrap(),
+            SAMPLE_SEGMENT_INFO
+        );
     }
 
     #[test]
     fn invalid_headers_have_specific_errors() {
-        let block = INFO.encode(5);
+        let block = SAMPLE_SEGMENT_INFO.encode(5);
         let decode_error = |change: &dyn Fn(&mut [u8]), segment, identity| {
             let mut block = block.clone();
             change(block.as_mut_slice());

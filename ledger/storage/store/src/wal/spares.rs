@@ -7,42 +7,42 @@
 
 use super::{WalError, WalOptions};
 use crate::background::{WRITE_CHUNK_BYTES, write_with_pauses};
-use crate::disk::{Blocks, Disk, File};
+use crate::disk::{BlockAlignedBuffer, Disk, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-const PREFIX: &str = "spare-";
+const SPARE_NAME_PREFIX: &str = "spare-";
 
 /// The pool of spare files, shared with the log. Any thread can fill it.
-pub struct Spares {
+pub struct SpareFilePool {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     options: WalOptions,
-    pool: Mutex<Pool>,
+    pool: Mutex<SparePoolState>,
 }
 
-struct Pool {
-    ready: Vec<Spare>,
+struct SparePoolState {
+    ready: Vec<SpareFile>,
     /// The number for the next spare's name.
     next: u64,
 }
 
 /// A file of the segment size whose content can be overwritten.
-pub(super) struct Spare {
+pub(super) struct SpareFile {
     pub(super) name: String,
     pub(super) file: Arc<dyn File>,
-    pub(super) space: Space,
+    pub(super) space: SpaceAllocation,
 }
 
 /// Whether a spare's space has been written before or is only preallocated.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Space {
+pub(super) enum SpaceAllocation {
     Reserved,
     Written,
 }
 
-impl Spares {
+impl SpareFilePool {
     /// Adopts the spare files among `names` that an earlier run left behind.
     pub(super) fn open(
         disk: &Arc<dyn Disk>,
@@ -52,40 +52,42 @@ impl Spares {
     ) -> Result<Self, WalError> {
         let (mut ready, mut next) = (Vec::new(), 0);
         for name in names {
-            let Some(number) = name.strip_prefix(PREFIX).and_then(|number| number.parse::<u64>().ok()) else {
+            let Some(number) =
+                name.strip_prefix(SPARE_NAME_PREFIX).and_then(|number| number.parse::<u64>().ok())
+            else {
                 continue;
             };
             next = next.max(number.saturating_add(1));
             let path = directory.join(name);
-            let file = disk.open(&path).map_err(WalError::disk(name, "opening"))?;
-            let size = file.size().map_err(WalError::disk(name, "opening"))?;
+            let file = disk.open(&path).map_err(WalError::io_error_mapper(name, "opening"))?;
+            let size = file.size().map_err(WalError::io_error_mapper(name, "opening"))?;
             if size == options.segment_bytes && ready.len() < options.spares_max {
-                ready.push(Spare { name: name.clone(), file, space: Space::Reserved });
+                ready.push(SpareFile { name: name.clone(), file, space: SpaceAllocation::Reserved });
             } else {
-                disk.remove(&path).map_err(WalError::disk(name, "removing"))?;
+                disk.remove(&path).map_err(WalError::io_error_mapper(name, "removing"))?;
             }
         }
-        let pool = Mutex::new(Pool { ready, next });
+        let pool = Mutex::new(SparePoolState { ready, next });
         Ok(Self { disk: Arc::clone(disk), directory: directory.to_owned(), options: *options, pool })
     }
 
-    fn pool(&self) -> MutexGuard<'_, Pool> {
+    fn lock_pool(&self) -> MutexGuard<'_, SparePoolState> {
         // No thread panics while holding the lock.
         self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the number of spare files.
-    pub fn count(&self) -> usize {
-        self.pool().ready.len()
+    pub fn spare_file_count(&self) -> usize {
+        self.lock_pool().ready.len()
     }
 
     /// Creates files until the pool has [`WalOptions::spares_min`], and returns the number created. Call it
     /// from a separate thread after each new segment. An error here does not affect the log.
-    pub fn fill(&self) -> Result<usize, WalError> {
+    pub fn replenish(&self) -> Result<usize, WalError> {
         let mut created = 0;
-        while self.count() < self.options.spares_min {
-            let spare = self.create(Space::Written)?;
-            self.pool().ready.push(spare);
+        while self.spare_file_count() < self.options.spares_min {
+            let spare = self.create(SpaceAllocation::Written)?;
+            self.lock_pool().ready.push(spare);
             created += 1;
         }
         Ok(created)
@@ -97,61 +99,61 @@ impl Spares {
     /// # Errors
     /// Returns [`WalError::Full`] if there is no disk space for the file. The log is unchanged.
     pub fn ensure_one(&self) -> Result<(), WalError> {
-        if self.count() == 0 {
-            let spare = self.create(Space::Reserved)?;
-            self.pool().ready.push(spare);
+        if self.spare_file_count() == 0 {
+            let spare = self.create(SpaceAllocation::Reserved)?;
+            self.lock_pool().ready.push(spare);
         }
         Ok(())
     }
 
     /// Takes a file from the pool, or creates one if the pool is empty.
-    pub(super) fn take(&self) -> Result<Spare, WalError> {
-        let ready = self.pool().ready.pop();
+    pub(super) fn take_or_create(&self) -> Result<SpareFile, WalError> {
+        let ready = self.lock_pool().ready.pop();
         match ready {
             Some(spare) => Ok(spare),
-            None => self.create(Space::Reserved),
+            None => self.create(SpaceAllocation::Reserved),
         }
     }
 
     /// Returns an unused file to the pool.
-    pub(super) fn put(&self, spare: Spare) {
-        self.pool().ready.push(spare);
+    pub(super) fn put_back(&self, spare: SpareFile) {
+        self.lock_pool().ready.push(spare);
     }
 
     /// Adds a released segment to the pool, or removes it if the pool is full. The caller syncs the
     /// directory.
-    pub(super) fn recycle(&self, name: &str, file: Arc<dyn File>) -> Result<(), WalError> {
+    pub(super) fn recycle_segment(&self, name: &str, file: Arc<dyn File>) -> Result<(), WalError> {
         let path = self.directory.join(name);
         let right_size = file.size().is_ok_and(|size| size == self.options.segment_bytes);
-        if !right_size || self.count() >= self.options.spares_max {
-            return self.disk.remove(&path).map_err(WalError::disk(name, "removing"));
+        if !right_size || self.spare_file_count() >= self.options.spares_max {
+            return self.disk.remove(&path).map_err(WalError::io_error_mapper(name, "removing"));
         }
-        let spare = Spare { name: self.new_name(), file, space: Space::Written };
+        let spare = SpareFile { name: self.new_name(), file, space: SpaceAllocation::Written };
         let renamed = self.disk.rename(&path, &self.directory.join(&spare.name));
-        renamed.map_err(WalError::disk(name, "renaming"))?;
-        self.put(spare);
+        renamed.map_err(WalError::io_error_mapper(name, "renaming"))?;
+        self.put_back(spare);
         Ok(())
     }
 
     fn new_name(&self) -> String {
-        let mut pool = self.pool();
-        let name = format!("{PREFIX}{:06}", pool.next);
+        let mut pool = self.lock_pool();
+        let name = format!("{SPARE_NAME_PREFIX}{:06}", pool.next);
         pool.next += 1;
         name
     }
 
-    fn create(&self, space: Space) -> Result<Spare, WalError> {
+    fn create(&self, space: SpaceAllocation) -> Result<SpareFile, WalError> {
         let name = self.new_name();
         let path = self.directory.join(&name);
         let created = self.disk.create(&path).and_then(|file| {
             file.allocate(self.options.segment_bytes)?;
-            if space == Space::Written {
+            if space == SpaceAllocation::Written {
                 self.write_zeros(file.as_ref())?;
             }
             file.sync()?;
             Ok(file)
         });
-        created.map(|file| Spare { name: name.clone(), file, space }).map_err(|source| {
+        created.map(|file| SpareFile { name: name.clone(), file, space }).map_err(|source| {
             // A partial file is useless. If it cannot be removed now, the next open removes it.
             let _ = self.disk.remove(&path);
             if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
@@ -163,13 +165,13 @@ impl Spares {
 
     /// Zero-fills a file. The writes are throttled as long as the pool has another file.
     fn write_zeros(&self, file: &dyn File) -> io::Result<()> {
-        let (zeros, size) = (Blocks::zeroed(WRITE_CHUNK_BYTES), self.options.segment_bytes);
+        let (zeros, size) = (BlockAlignedBuffer::zeroed(WRITE_CHUNK_BYTES), self.options.segment_bytes);
         let mut offset = 0;
         while offset < size {
             let remaining = usize::try_from(size - offset).unwrap_or(usize::MAX);
             let chunk = &zeros.as_slice()[..zeros.len().min(remaining)];
             let write = || file.write_durable_at(chunk, offset);
-            if self.count() > 0 { write_with_pauses(write) } else { write() }?;
+            if self.spare_file_count() > 0 { write_with_pauses(write) } else { write() }?;
             offset += chunk.len() as u64;
         }
         Ok(())

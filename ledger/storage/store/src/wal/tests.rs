@@ -8,11 +8,11 @@ use crate::disk::{Disk, MemoryDisk, RealDisk};
 use std::path::Path;
 use std::sync::Arc;
 
-const DIRECTORY: &str = "wal";
-const GROUP: GroupId = GroupId::new(3);
+const WAL_DIRECTORY: &str = "wal";
+const TEST_GROUP: GroupId = GroupId::new(3);
 
 /// Returns options with small segments, so that a few entries fill many of them.
-fn small() -> WalOptions {
+fn small_segment_options() -> WalOptions {
     WalOptions {
         segment_bytes: 32 << 10,
         staging_bytes: 16 << 10,
@@ -33,9 +33,9 @@ enum RecordedFrame {
 }
 
 impl RecordedFrame {
-    fn of(found: &RecoveredFrame<'_>) -> Self {
+    fn from_recovered(found: &RecoveredFrame<'_>) -> Self {
         match *found {
-            RecoveredFrame::Entry(Entry { group, index, term, kind, timestamp, body }) => {
+            RecoveredFrame::Entry(WalEntry { group, index, term, kind, timestamp, body }) => {
                 assert_eq!(
                     (u64::from(kind), timestamp.get()),
                     (term % 7, index.get() * 10),
@@ -44,31 +44,31 @@ impl RecordedFrame {
                 assert_eq!(body.as_ptr().addr() % 64, 0, "bodies are aligned");
                 Self::Entry { group: group.get(), index: index.get(), term, body: body.to_owned() }
             }
-            RecoveredFrame::Control(Control::Keep { group, name, body }) => {
+            RecoveredFrame::Control(WalControl::Keep { group, name, body }) => {
                 Self::Keep { group: group.get(), name, body: body.to_owned() }
             }
-            RecoveredFrame::Control(Control::Truncate { group, from }) => {
+            RecoveredFrame::Control(WalControl::Truncate { group, from }) => {
                 Self::Truncate { group: group.get(), from: from.get() }
             }
-            RecoveredFrame::Control(Control::Purge { group, up_to, term }) => {
+            RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
                 Self::Purge { group: group.get(), up_to: up_to.get(), term }
             }
-            RecoveredFrame::Control(Control::Forget { group }) => Self::Forget { group: group.get() },
+            RecoveredFrame::Control(WalControl::Forget { group }) => Self::Forget { group: group.get() },
         }
     }
 }
 
 /// An opened log with all frames that recovery visited.
-struct Opened {
+struct OpenedWal {
     wal: Wal,
-    recovery: Recovery,
-    frames: Vec<(Position, RecordedFrame)>,
+    recovery: WalRecovery,
+    frames: Vec<(FramePosition, RecordedFrame)>,
 }
 
-impl Opened {
+impl OpenedWal {
     /// Returns the indexes of the visited entries.
-    fn indexes(&self) -> Vec<u64> {
-        let index = |(_, frames): &(Position, RecordedFrame)| match frames {
+    fn entry_indexes(&self) -> Vec<u64> {
+        let index = |(_, frames): &(FramePosition, RecordedFrame)| match frames {
             RecordedFrame::Entry { index, .. } => Some(*index),
             RecordedFrame::Keep { .. }
             | RecordedFrame::Truncate { .. }
@@ -79,26 +79,30 @@ impl Opened {
     }
 }
 
-fn open_from(disk: &dyn Fn() -> Arc<dyn Disk>, options: &WalOptions, from: u64) -> Result<Opened, WalError> {
+fn open_from(
+    disk: &dyn Fn() -> Arc<dyn Disk>,
+    options: &WalOptions,
+    from: u64,
+) -> Result<OpenedWal, WalError> {
     let mut seen = Vec::new();
     let mut visit = |position, found: RecoveredFrame<'_>| {
-        seen.push((position, RecordedFrame::of(&found)));
+        seen.push((position, RecordedFrame::from_recovered(&found)));
         Ok(())
     };
     let from = SegmentNumber::new(from);
-    let (wal, recovery) = Wal::open(disk(), Path::new(DIRECTORY), options, from, &mut visit)?;
-    Ok(Opened { wal, recovery, frames: seen })
+    let (wal, recovery) = Wal::open(disk(), Path::new(WAL_DIRECTORY), options, from, &mut visit)?;
+    Ok(OpenedWal { wal, recovery, frames: seen })
 }
 
-fn open(disk: &MemoryDisk) -> Result<Opened, WalError> {
-    open_from(&|| Arc::new(disk.clone()), &small(), 1)
+fn open(disk: &MemoryDisk) -> Result<OpenedWal, WalError> {
+    open_from(&|| Arc::new(disk.clone()), &small_segment_options(), 1)
 }
 
-fn entry(index: u64, body: &[u8]) -> Entry<'_> {
+fn sample_entry(index: u64, body: &[u8]) -> WalEntry<'_> {
     let term = index / 3;
     let kind = u16::try_from(term % 7).unwrap();
-    Entry {
-        group: GROUP,
+    WalEntry {
+        group: TEST_GROUP,
         index: LogIndex::new(index),
         term,
         kind,
@@ -108,16 +112,20 @@ fn entry(index: u64, body: &[u8]) -> Entry<'_> {
 }
 
 /// Returns the body for an index. Its length depends on the index.
-fn body_of(index: u64) -> Vec<u8> {
+fn sample_body(index: u64) -> Vec<u8> {
     let length = usize::try_from(index * 997 % 5000).unwrap();
     (0..length).map(|offset| u8::try_from((offset as u64 + index) % 251).unwrap()).collect()
 }
 
 /// Appends and commits entries, `per_commit` at a time.
-fn write(wal: &mut Wal, indexes: core::ops::Range<u64>, per_commit: u64) -> Result<Vec<Position>, WalError> {
+fn write(
+    wal: &mut Wal,
+    indexes: core::ops::Range<u64>,
+    per_commit: u64,
+) -> Result<Vec<FramePosition>, WalError> {
     let mut positions = Vec::new();
     for index in indexes {
-        positions.push(wal.append(&entry(index, &body_of(index)))?);
+        positions.push(wal.append(&sample_entry(index, &sample_body(index)))?);
         if (index + 1) % per_commit == 0 {
             wal.commit()?;
         }
@@ -126,18 +134,18 @@ fn write(wal: &mut Wal, indexes: core::ops::Range<u64>, per_commit: u64) -> Resu
     Ok(positions)
 }
 
-fn expect(indexes: core::ops::Range<u64>) -> Vec<RecordedFrame> {
+fn expected_frames(indexes: core::ops::Range<u64>) -> Vec<RecordedFrame> {
     indexes
         .map(|index| RecordedFrame::Entry {
-            group: GROUP.get(),
+            group: TEST_GROUP.get(),
             index,
             term: index / 3,
-            body: body_of(index),
+            body: sample_body(index),
         })
         .collect()
 }
 
-fn frames_only(opened: &Opened) -> Vec<RecordedFrame> {
+fn frames_only(opened: &OpenedWal) -> Vec<RecordedFrame> {
     opened.frames.iter().map(|(_, seen)| seen.clone()).collect()
 }
 
@@ -148,12 +156,12 @@ fn committed_entries_are_recovered_in_order() {
         let mut first = open(&disk).unwrap();
         assert!(first.recovery.created && first.frames.is_empty());
         let positions = write(&mut first.wal, 0..60, per_commit).unwrap();
-        assert!(first.wal.segment() > SegmentNumber::new(3), "several segments are filled");
+        assert!(first.wal.current_segment() > SegmentNumber::new(3), "several segments are filled");
         drop(first);
-        disk.crash(1);
+        disk.simulate_power_loss(1);
 
         let second = open(&disk).unwrap();
-        assert_eq!(frames_only(&second), expect(0..60));
+        assert_eq!(frames_only(&second), expected_frames(0..60));
         assert_eq!(second.frames.iter().map(|(position, _)| *position).collect::<Vec<_>>(), positions);
         assert_eq!(
             (second.recovery.frames, second.recovery.torn, second.recovery.created),
@@ -167,13 +175,13 @@ fn log_is_continuous_across_restarts() {
     let disk = MemoryDisk::new();
     for epoch in 0..20 {
         let mut opened = open(&disk).unwrap();
-        assert_eq!(frames_only(&opened), expect(0..epoch * 3));
+        assert_eq!(frames_only(&opened), expected_frames(0..epoch * 3));
         write(&mut opened.wal, epoch * 3..epoch * 3 + 3, 2).unwrap();
         if epoch % 2 == 0 {
-            opened.wal.settle().unwrap();
-            opened.wal.settle().unwrap();
+            opened.wal.commit_and_settle().unwrap();
+            opened.wal.commit_and_settle().unwrap();
         }
-        disk.crash(epoch);
+        disk.simulate_power_loss(epoch);
     }
 }
 
@@ -181,27 +189,27 @@ fn log_is_continuous_across_restarts() {
 fn entries_persist_on_a_real_disk() {
     let directory = tempfile::tempdir().unwrap();
     let real = || -> Arc<dyn Disk> { Arc::new(RealDisk::open(directory.path()).unwrap()) };
-    let mut opened = open_from(&real, &small(), 1).unwrap();
-    assert_eq!(opened.wal.spares().fill().unwrap(), 1);
+    let mut opened = open_from(&real, &small_segment_options(), 1).unwrap();
+    assert_eq!(opened.wal.spare_pool().replenish().unwrap(), 1);
     let positions = write(&mut opened.wal, 0..50, 5).unwrap();
     let reader = opened.wal.reader();
     for (index, position) in positions.iter().enumerate() {
         let stored = reader.read(*position).unwrap();
         assert_eq!(stored.entry().unwrap().index.get(), index as u64);
-        assert_eq!(stored.body(), body_of(index as u64));
+        assert_eq!(stored.body(), sample_body(index as u64));
     }
     drop((opened, reader));
-    let reopened = open_from(&real, &small(), 1).unwrap();
-    assert_eq!(frames_only(&reopened), expect(0..50));
+    let reopened = open_from(&real, &small_segment_options(), 1).unwrap();
+    assert_eq!(frames_only(&reopened), expected_frames(0..50));
 }
 
 #[test]
 fn staged_entries_are_not_recovered() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
-    opened.wal.append(&entry(0, b"staged")).unwrap();
+    opened.wal.append(&sample_entry(0, b"staged")).unwrap();
     assert!(opened.wal.staged_bytes() > 0);
-    disk.crash(0);
+    disk.simulate_power_loss(0);
     assert!(open(&disk).unwrap().frames.is_empty());
 }
 
@@ -209,21 +217,21 @@ fn staged_entries_are_not_recovered() {
 fn exceeding_limits_is_rejected_without_side_effects() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
-    let error = opened.wal.append(&entry(0, &vec![0; 40_000])).unwrap_err();
+    let error = opened.wal.append(&sample_entry(0, &vec![0; 40_000])).unwrap_err();
     assert!(matches!(error, WalError::TooLarge { bytes: 40_000, .. }), "{error}");
-    let blob = Control::Keep { group: GROUP, name: 1, body: &[0; KEEP_BYTES_MAX + 1] };
+    let blob = WalControl::Keep { group: TEST_GROUP, name: 1, body: &[0; KEEP_BYTES_MAX + 1] };
     assert!(matches!(opened.wal.append_control(&blob).unwrap_err(), WalError::TooLarge { .. }));
     write(&mut opened.wal, 0..3, 1).unwrap();
 
     let large = WalOptions { segment_bytes: 4 << 20, ..WalOptions::new(1) };
     let other = MemoryDisk::new();
     let mut opened = open_from(&|| Arc::new(other.clone()), &large, 1).unwrap();
-    opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX])).unwrap();
-    let error = opened.wal.append(&entry(0, &vec![1; BODY_BYTES_MAX + 1])).unwrap_err();
+    opened.wal.append(&sample_entry(0, &vec![1; BODY_BYTES_MAX])).unwrap();
+    let error = opened.wal.append(&sample_entry(0, &vec![1; BODY_BYTES_MAX + 1])).unwrap_err();
     assert_eq!(error.to_string(), "a body of 1114113 bytes exceeds the limit of 1114112: split the batch");
 
     for segment_bytes in [0, 4096, 100_000, 2 << 30] {
-        let options = WalOptions { segment_bytes, ..small() };
+        let options = WalOptions { segment_bytes, ..small_segment_options() };
         let error = open_from(&|| Arc::new(MemoryDisk::new()), &options, 1).err().unwrap();
         assert!(matches!(error, WalError::InvalidOptions { .. }), "{error}");
     }
@@ -236,26 +244,26 @@ fn recycled_segments_do_not_resurrect_old_entries() {
     let mut oldest = 0;
     for round in 0..30 {
         let positions = write(&mut opened.wal, round * 10..round * 10 + 10, 3).unwrap();
-        let segment = opened.wal.segment();
+        let segment = opened.wal.current_segment();
         let reader = opened.wal.reader();
-        opened.wal.release(segment).unwrap();
+        opened.wal.release_segments(segment).unwrap();
         for (position, index) in positions.iter().zip(round * 10..) {
             let read = reader.read(*position);
             if position.segment < segment {
                 assert!(matches!(read, Err(WalError::Released { .. })));
                 oldest = index + 1;
             } else {
-                assert_eq!(read.unwrap().body(), body_of(index));
+                assert_eq!(read.unwrap().body(), sample_body(index));
             }
         }
         if round % 4 == 3 {
-            disk.crash(round);
+            disk.simulate_power_loss(round);
             opened = open(&disk).unwrap();
-            assert_eq!(frames_only(&opened), expect(oldest..round * 10 + 10));
+            assert_eq!(frames_only(&opened), expected_frames(oldest..round * 10 + 10));
         }
     }
-    let files = disk.list(Path::new(DIRECTORY)).unwrap().len();
-    assert!(files <= 1 + small().spares_max, "disk usage must be bounded: {files} files");
+    let files = disk.list(Path::new(WAL_DIRECTORY)).unwrap().len();
+    assert!(files <= 1 + small_segment_options().spares_max, "disk usage must be bounded: {files} files");
 }
 
 #[test]
@@ -265,18 +273,18 @@ fn opening_from_a_checkpoint_skips_but_retains_older_segments() {
     let positions = write(&mut opened.wal, 0..60, 4).unwrap();
     let from = positions[40].segment;
     let first = positions.iter().position(|position| position.segment == from).unwrap() as u64;
-    disk.crash(5);
-    let opened = open_from(&|| Arc::new(disk.clone()), &small(), from.get()).unwrap();
-    assert_eq!(frames_only(&opened), expect(first..60));
+    disk.simulate_power_loss(5);
+    let opened = open_from(&|| Arc::new(disk.clone()), &small_segment_options(), from.get()).unwrap();
+    assert_eq!(frames_only(&opened), expected_frames(first..60));
     assert_eq!(opened.recovery.first, from);
-    disk.crash(6);
+    disk.simulate_power_loss(6);
     let mut opened = open(&disk).unwrap();
-    assert_eq!(frames_only(&opened), expect(0..60), "the log must still cover an older checkpoint");
-    opened.wal.release(from).unwrap();
-    disk.crash(6);
-    assert_eq!(frames_only(&open(&disk).unwrap()), expect(first..60));
-    disk.crash(6);
-    let too_far = open_from(&|| Arc::new(disk.clone()), &small(), 1000).err().unwrap();
+    assert_eq!(frames_only(&opened), expected_frames(0..60), "the log must still cover an older checkpoint");
+    opened.wal.release_segments(from).unwrap();
+    disk.simulate_power_loss(6);
+    assert_eq!(frames_only(&open(&disk).unwrap()), expected_frames(first..60));
+    disk.simulate_power_loss(6);
+    let too_far = open_from(&|| Arc::new(disk.clone()), &small_segment_options(), 1000).err().unwrap();
     assert!(matches!(too_far, WalError::Missing { .. }), "{too_far}");
 }
 
@@ -286,26 +294,26 @@ fn persistent_controls_survive_segment_release() {
     let mut opened = open(&disk).unwrap();
     let (one, two) = (GroupId::new(1), GroupId::new(2));
     let controls = [
-        Control::Keep { group: one, name: 0, body: b"first vote" },
-        Control::Keep { group: one, name: 0, body: b"vote" },
-        Control::Keep { group: one, name: 1, body: b"committed" },
-        Control::Keep { group: two, name: 0, body: b"gone" },
-        Control::Purge { group: one, up_to: LogIndex::new(5), term: 2 },
-        Control::Purge { group: one, up_to: LogIndex::new(4), term: 1 },
-        Control::Truncate { group: one, from: LogIndex::new(9) },
-        Control::Forget { group: two },
+        WalControl::Keep { group: one, name: 0, body: b"first vote" },
+        WalControl::Keep { group: one, name: 0, body: b"vote" },
+        WalControl::Keep { group: one, name: 1, body: b"committed" },
+        WalControl::Keep { group: two, name: 0, body: b"gone" },
+        WalControl::Purge { group: one, up_to: LogIndex::new(5), term: 2 },
+        WalControl::Purge { group: one, up_to: LogIndex::new(4), term: 1 },
+        WalControl::Truncate { group: one, from: LogIndex::new(9) },
+        WalControl::Forget { group: two },
     ];
     for control in &controls {
         opened.wal.append_control(control).unwrap();
     }
     opened.wal.commit().unwrap();
-    assert_eq!(opened.wal.blob(one, 0), Some(b"vote".as_slice()));
-    assert_eq!(opened.wal.blob(two, 0), None);
+    assert_eq!(opened.wal.latest_blob(one, 0), Some(b"vote".as_slice()));
+    assert_eq!(opened.wal.latest_blob(two, 0), None);
     for round in 0..6 {
         write(&mut opened.wal, round * 20..round * 20 + 20, 3).unwrap();
-        let segment = opened.wal.segment();
-        opened.wal.release(segment).unwrap();
-        disk.crash(round);
+        let segment = opened.wal.current_segment();
+        opened.wal.release_segments(segment).unwrap();
+        disk.simulate_power_loss(round);
         opened = open(&disk).unwrap();
         let expected = [
             RecordedFrame::Keep { group: 1, name: 0, body: b"vote".to_vec() },
@@ -313,7 +321,7 @@ fn persistent_controls_survive_segment_release() {
             RecordedFrame::Purge { group: 1, up_to: 5, term: 2 },
         ];
         assert_eq!(&frames_only(&opened)[..3], &expected);
-        assert_eq!(opened.wal.blob(one, 0), Some(b"vote".as_slice()));
+        assert_eq!(opened.wal.latest_blob(one, 0), Some(b"vote".as_slice()));
     }
 }
 
@@ -322,26 +330,30 @@ fn index_is_built_during_recovery() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 1..31, 4).unwrap();
-    opened.wal.append_control(&Control::Truncate { group: GROUP, from: LogIndex::new(21) }).unwrap();
-    let replaced = opened.wal.append(&entry(21, b"another")).unwrap();
-    opened.wal.append_control(&Control::Purge { group: GROUP, up_to: LogIndex::new(10), term: 3 }).unwrap();
+    opened.wal.append_control(&WalControl::Truncate { group: TEST_GROUP, from: LogIndex::new(21) }).unwrap();
+    let replaced = opened.wal.append(&sample_entry(21, b"another")).unwrap();
+    opened
+        .wal
+        .append_control(&WalControl::Purge { group: TEST_GROUP, up_to: LogIndex::new(10), term: 3 })
+        .unwrap();
     opened.wal.commit().unwrap();
-    disk.crash(0);
+    disk.simulate_power_loss(0);
 
     let mut index = GroupIndex::new();
     let mut visit = |position, found: RecoveredFrame<'_>| {
-        index.observe(position, &found).map_err(|error| error.to_string())
+        index.apply_recovered_frame(position, &found).map_err(|error| error.to_string())
     };
     let shared = Arc::new(disk.clone());
     let from = SegmentNumber::FIRST;
-    let (wal, _) = Wal::open(shared, Path::new(DIRECTORY), &small(), from, &mut visit).unwrap();
-    assert_eq!(index.get(GROUP, LogIndex::new(10)), None);
-    assert_eq!(index.last(GROUP).unwrap().0, LogIndex::new(21));
-    assert_eq!(index.get(GROUP, LogIndex::new(21)).unwrap().position, replaced);
+    let (wal, _) =
+        Wal::open(shared, Path::new(WAL_DIRECTORY), &small_segment_options(), from, &mut visit).unwrap();
+    assert_eq!(index.get(TEST_GROUP, LogIndex::new(10)), None);
+    assert_eq!(index.last_entry(TEST_GROUP).unwrap().0, LogIndex::new(21));
+    assert_eq!(index.get(TEST_GROUP, LogIndex::new(21)).unwrap().position, replaced);
     let reader = wal.reader();
     for value in 11..21 {
-        let location = index.get(GROUP, LogIndex::new(value)).unwrap();
-        assert_eq!(reader.read(location.position).unwrap().body(), body_of(value));
+        let location = index.get(TEST_GROUP, LogIndex::new(value)).unwrap();
+        assert_eq!(reader.read(location.position).unwrap().body(), sample_body(value));
         assert_eq!(location.term, value / 3);
     }
 }
@@ -350,12 +362,19 @@ fn index_is_built_during_recovery() {
 fn visitor_can_reject_a_frame() {
     let disk = MemoryDisk::new();
     write(&mut open(&disk).unwrap().wal, 0..3, 1).unwrap();
-    disk.crash(0);
+    disk.simulate_power_loss(0);
     let mut visit = |_, _: RecoveredFrame<'_>| Err("a gap".to_owned());
     let shared = Arc::new(disk.clone());
-    let error =
-        Wal::open(shared, Path::new(DIRECTORY), &small(), SegmentNumber::FIRST, &mut visit).err().unwrap();
+    let error = Wal::open(
+        shared,
+        Path::new(WAL_DIRECTORY),
+        &small_segment_options(),
+        SegmentNumber::FIRST,
+        &mut visit,
+    )
+    .err()
+    .unwrap();
     assert_eq!(error.to_string(), "00000000000000000001.wal, frame at byte 4096: a gap");
-    disk.crash(0);
-    assert_eq!(open(&disk).unwrap().indexes(), [0, 1, 2]);
+    disk.simulate_power_loss(0);
+    assert_eq!(open(&disk).unwrap().entry_indexes(), [0, 1, 2]);
 }

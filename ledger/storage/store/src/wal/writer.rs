@@ -1,17 +1,17 @@
 //! The log writer. Frames are staged in one aligned buffer, and a commit writes it and waits until it is
 //! durable.
 
-use super::frame::{FRAME_BYTES_MAX, FrameType, HEADER_BYTES, Header, WritePoint, frame_bytes};
-use super::reader::Segments;
+use super::frame::{FRAME_BYTES_MAX, FrameType, HEADER_BYTES, WalFrameHeader, WritePoint, frame_bytes};
+use super::reader::WalSegmentFiles;
 use super::recovery::{FrameVisitor, SegmentScanner};
-use super::segment::{self, FIRST_BATCH, SegmentInfo, name_of, number_of};
-use super::spares::{Space, Spare};
+use super::segment::{self, FIRST_BATCH, SegmentInfo, parse_segment_file_name, segment_file_name};
+use super::spares::{SpaceAllocation, SpareFile};
 use super::{
-    BODY_BYTES_MAX, Control, Entry, GroupId, KEEP_BYTES_MAX, LogIndex, Position, RecoveredFrame, Recovery,
-    SegmentNumber, Spares, WalError, WalOptions, WalReader,
+    BODY_BYTES_MAX, FramePosition, GroupId, KEEP_BYTES_MAX, LogIndex, RecoveredFrame, SegmentNumber,
+    SpareFilePool, WalControl, WalEntry, WalError, WalOptions, WalReader, WalRecovery,
 };
 use crate::background::WRITE_CHUNK_BYTES;
-use crate::disk::{BLOCK_BYTES, Blocks, Disk, File};
+use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, Disk, File};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,10 +22,10 @@ pub struct Wal {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     options: WalOptions,
-    segments: Segments,
-    spares: Arc<Spares>,
+    segments: WalSegmentFiles,
+    spares: Arc<SpareFilePool>,
     end: WritePosition,
-    staging: Staging,
+    staging: StagedBatch,
     persistent_controls: PersistentControls,
     /// Whether data written after the last batch proves that the batch is complete.
     settled: bool,
@@ -50,10 +50,10 @@ struct WritePosition {
 impl WritePosition {
     /// Returns the write position of a log without segments. It has no capacity, so the first write starts a
     /// new segment.
-    fn before_first_segment(spares: &Spares) -> Result<Self, WalError> {
-        let spare = spares.take()?;
+    fn before_first_segment(spares: &SpareFilePool) -> Result<Self, WalError> {
+        let spare = spares.take_or_create()?;
         let file = Arc::clone(&spare.file);
-        spares.put(spare);
+        spares.put_back(spare);
         let segment = SegmentNumber::new(SegmentNumber::FIRST.get() - 1);
         Ok(Self { segment, file, limit: 0, offset: 0, written: 0, when: WritePoint { epoch: 1, batch: 1 } })
     }
@@ -78,11 +78,11 @@ impl WritePosition {
 }
 
 /// The batch that the next commit writes.
-struct Staging {
-    blocks: Blocks,
+struct StagedBatch {
+    blocks: BlockAlignedBuffer,
     used: usize,
     /// The offset and header of the batch's latest frame, which will be marked as its last.
-    last: Option<(usize, Header)>,
+    last: Option<(usize, WalFrameHeader)>,
 }
 
 /// The control records that must outlive the segments in which they were written.
@@ -93,26 +93,27 @@ struct PersistentControls {
 }
 
 impl PersistentControls {
-    fn observe(&mut self, control: &Control<'_>) {
+    fn apply_control(&mut self, control: &WalControl<'_>) {
         match *control {
-            Control::Keep { group, name, body } => {
+            WalControl::Keep { group, name, body } => {
                 self.blobs.insert((group, name), body.to_owned());
             }
-            Control::Purge { group, up_to, term } => {
+            WalControl::Purge { group, up_to, term } => {
                 let purged = self.purged.entry(group).or_insert((up_to, term));
                 *purged = (*purged).max((up_to, term));
             }
-            Control::Forget { group } => {
+            WalControl::Forget { group } => {
                 self.blobs.retain(|(owner, _), _| *owner != group);
                 self.purged.remove(&group);
             }
-            Control::Truncate { .. } => {}
+            WalControl::Truncate { .. } => {}
         }
     }
 
-    fn controls(&self) -> impl Iterator<Item = Control<'_>> {
-        let blobs = self.blobs.iter().map(|(&(group, name), body)| Control::Keep { group, name, body });
-        let purged = self.purged.iter().map(|(&group, &(up_to, term))| Control::Purge { group, up_to, term });
+    fn controls(&self) -> impl Iterator<Item = WalControl<'_>> {
+        let blobs = self.blobs.iter().map(|(&(group, name), body)| WalControl::Keep { group, name, body });
+        let purged =
+            self.purged.iter().map(|(&group, &(up_to, term))| WalControl::Purge { group, up_to, term });
         blobs.chain(purged)
     }
 }
@@ -121,7 +122,7 @@ impl Wal {
     /// Opens the log in `directory`, creating it if necessary, and passes every frame to `visit` in order.
     ///
     /// Segments below `from` are not read, because a checkpoint covers them. They are retained until
-    /// [`Self::release`] frees them, so that an older checkpoint can be used instead. With
+    /// [`Self::release_segments`] frees them, so that an older checkpoint can be used instead. With
     /// [`SegmentNumber::FIRST`], all existing segments are read. Nothing on disk is changed until everything
     /// has been read and verified.
     ///
@@ -132,32 +133,33 @@ impl Wal {
         directory: &Path,
         options: &WalOptions,
         from: SegmentNumber,
-        visit: &mut dyn FnMut(Position, RecoveredFrame<'_>) -> Result<(), String>,
-    ) -> Result<(Self, Recovery), WalError> {
-        segment::check(options)?;
+        visit: &mut dyn FnMut(FramePosition, RecoveredFrame<'_>) -> Result<(), String>,
+    ) -> Result<(Self, WalRecovery), WalError> {
+        segment::validate_options(options)?;
         let directory_name = directory.display().to_string();
-        disk.create_dir(directory).map_err(WalError::disk(&directory_name, "creating"))?;
+        disk.create_dir(directory).map_err(WalError::io_error_mapper(&directory_name, "creating"))?;
         let parent = directory.parent().unwrap_or(Path::new(""));
-        disk.sync_dir(parent).map_err(WalError::disk(&directory_name, "creating"))?;
-        let names = disk.list(directory).map_err(WalError::disk(&directory_name, "listing"))?;
-        let (covered, live) = split(&names, from)?;
+        disk.sync_dir(parent).map_err(WalError::io_error_mapper(&directory_name, "creating"))?;
+        let names = disk.list(directory).map_err(WalError::io_error_mapper(&directory_name, "listing"))?;
+        let (covered, live) = partition_segments(&names, from)?;
 
         let mut persistent_controls = PersistentControls::default();
-        let mut observe = |position: Position, found: RecoveredFrame<'_>| {
+        let mut observe = |position: FramePosition, found: RecoveredFrame<'_>| {
             if let RecoveredFrame::Control(control) = &found {
-                persistent_controls.observe(control);
+                persistent_controls.apply_control(control);
             }
             visit(position, found)
         };
         let recovered = recover(&disk, directory, options, &live, &mut observe)?;
 
-        let spares = Arc::new(Spares::open(&disk, directory, options, &names)?);
+        let spares = Arc::new(SpareFilePool::open(&disk, directory, options, &names)?);
         for segment in covered {
-            let name = name_of(segment);
-            let file = disk.open(&directory.join(&name)).map_err(WalError::disk(&name, "opening"))?;
+            let name = segment_file_name(segment);
+            let file =
+                disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
             recovered.segments.insert(segment, file);
         }
-        disk.sync_dir(directory).map_err(WalError::disk(&directory_name, "syncing"))?;
+        disk.sync_dir(directory).map_err(WalError::io_error_mapper(&directory_name, "syncing"))?;
 
         let (end, is_mid_batch) = match recovered.end {
             Some((end, is_mid_batch)) => (end, is_mid_batch),
@@ -172,8 +174,8 @@ impl Wal {
             segments: recovered.segments,
             spares,
             end,
-            staging: Staging {
-                blocks: Blocks::zeroed(staging_bytes.next_multiple_of(BLOCK_BYTES)),
+            staging: StagedBatch {
+                blocks: BlockAlignedBuffer::zeroed(staging_bytes.next_multiple_of(BLOCK_BYTES)),
                 used: 0,
                 last: None,
             },
@@ -201,15 +203,15 @@ impl Wal {
         visit: &mut dyn FnMut(RecoveredFrame<'_>) -> Result<bool, String>,
     ) -> Result<(), WalError> {
         let directory_name = directory.display().to_string();
-        let names = disk.list(directory).map_err(WalError::disk(&directory_name, "listing"))?;
-        let (_covered, live) = split(&names, from)?;
+        let names = disk.list(directory).map_err(WalError::io_error_mapper(&directory_name, "listing"))?;
+        let (_covered, live) = partition_segments(&names, from)?;
         let mut is_done = false;
         let mut visit_until_done = |_, found: RecoveredFrame<'_>| {
             is_done = !visit(found)?;
             // Stop here, because later frames may still be in flight.
             if is_done { Err(String::new()) } else { Ok(()) }
         };
-        let read = read_all(disk, directory, options, &live, &mut visit_until_done);
+        let read = read_all_segments(disk, directory, options, &live, &mut visit_until_done);
         if is_done { Ok(()) } else { read }
     }
 
@@ -218,11 +220,11 @@ impl Wal {
     /// next write position, so a new segment is started.
     fn begin_epoch(&mut self, is_mid_batch: bool) -> Result<(), WalError> {
         if !is_mid_batch && self.remaining_bytes() >= BLOCK_BYTES as u64 {
-            self.stage(Header::mark(FrameType::Start), &[]);
+            self.stage_frame(WalFrameHeader::for_marker(FrameType::Start), &[]);
             let written = self.write_staged();
             return self.poison_on_error(written);
         }
-        self.rotate()
+        self.rotate_segment()
     }
 
     /// Stages an entry for the next commit and returns its future position. If the buffer or the segment is
@@ -230,26 +232,31 @@ impl Wal {
     ///
     /// # Errors
     /// `TooLarge` and `Full` leave the log unchanged. Any other error poisons it.
-    pub fn append(&mut self, entry: &Entry<'_>) -> Result<Position, WalError> {
-        self.append_frame(Header::entry(entry), entry.body, BODY_BYTES_MAX)
+    pub fn append(&mut self, entry: &WalEntry<'_>) -> Result<FramePosition, WalError> {
+        self.append_frame(WalFrameHeader::for_entry(entry), entry.body, BODY_BYTES_MAX)
     }
 
     /// Stages a control record, in the same way as [`Self::append`] stages an entry.
     ///
     /// # Errors
     /// Returns the same errors as [`Self::append`].
-    pub fn append_control(&mut self, control: &Control<'_>) -> Result<Position, WalError> {
+    pub fn append_control(&mut self, control: &WalControl<'_>) -> Result<FramePosition, WalError> {
         let body = match *control {
-            Control::Keep { body, .. } => body,
-            Control::Truncate { .. } | Control::Purge { .. } | Control::Forget { .. } => &[],
+            WalControl::Keep { body, .. } => body,
+            WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::Forget { .. } => &[],
         };
-        let position = self.append_frame(Header::control(control), body, KEEP_BYTES_MAX)?;
-        self.persistent_controls.observe(control);
+        let position = self.append_frame(WalFrameHeader::for_control(control), body, KEEP_BYTES_MAX)?;
+        self.persistent_controls.apply_control(control);
         Ok(position)
     }
 
-    fn append_frame(&mut self, header: Header, body: &[u8], limit: usize) -> Result<Position, WalError> {
-        self.check()?;
+    fn append_frame(
+        &mut self,
+        header: WalFrameHeader,
+        body: &[u8],
+        limit: usize,
+    ) -> Result<FramePosition, WalError> {
+        self.check_not_poisoned()?;
         let bytes = body.len();
         let segment_capacity = self.options.segment_bytes - FIRST_BATCH;
         let limit = limit.min(usize::try_from(segment_capacity).unwrap_or(usize::MAX) - HEADER_BYTES);
@@ -261,16 +268,16 @@ impl Wal {
         if self.staging.used > 0 && self.staging.used + frame > staged_max {
             self.commit()?;
         }
-        if padded(self.staging.used + frame) > self.remaining_bytes() {
+        if padded_batch_bytes(self.staging.used + frame) > self.remaining_bytes() {
             self.commit()?;
-            self.rotate()?;
+            self.rotate_segment()?;
         }
-        if padded(frame) > self.remaining_bytes() {
+        if padded_batch_bytes(frame) > self.remaining_bytes() {
             let limit =
                 usize::try_from(self.remaining_bytes()).unwrap_or(usize::MAX).saturating_sub(HEADER_BYTES);
             return Err(WalError::TooLarge { bytes, limit });
         }
-        Ok(self.stage(header, body))
+        Ok(self.stage_frame(header, body))
     }
 
     /// Writes all staged frames and waits until they are durable. Does nothing if none is staged.
@@ -278,7 +285,7 @@ impl Wal {
     /// # Errors
     /// Any error poisons the log, because it is unknown whether the batch is durable.
     pub fn commit(&mut self) -> Result<(), WalError> {
-        self.check()?;
+        self.check_not_poisoned()?;
         if self.staging.used == 0 {
             return Ok(());
         }
@@ -293,13 +300,13 @@ impl Wal {
     ///
     /// # Errors
     /// Returns the same errors as [`Self::commit`].
-    pub fn settle(&mut self) -> Result<(), WalError> {
+    pub fn commit_and_settle(&mut self) -> Result<(), WalError> {
         self.commit()?;
         // If the segment has no space for another block, the next segment settles it.
         if self.settled || self.remaining_bytes() < BLOCK_BYTES as u64 {
             return Ok(());
         }
-        self.stage(Header::mark(FrameType::Settled), &[]);
+        self.stage_frame(WalFrameHeader::for_marker(FrameType::Settled), &[]);
         let written = self.write_staged();
         self.poison_on_error(written)?;
         self.settled = true;
@@ -312,17 +319,17 @@ impl Wal {
     }
 
     /// Returns the segment being written.
-    pub fn segment(&self) -> SegmentNumber {
+    pub fn current_segment(&self) -> SegmentNumber {
         self.end.segment
     }
 
     /// Returns a group's latest blob with this name, if there is one.
-    pub fn blob(&self, group: GroupId, name: u16) -> Option<&[u8]> {
+    pub fn latest_blob(&self, group: GroupId, name: u16) -> Option<&[u8]> {
         self.persistent_controls.blobs.get(&(group, name)).map(Vec::as_slice)
     }
 
     /// Returns the pool of spare segments, for another thread to fill.
-    pub fn spares(&self) -> Arc<Spares> {
+    pub fn spare_pool(&self) -> Arc<SpareFilePool> {
         Arc::clone(&self.spares)
     }
 
@@ -335,8 +342,8 @@ impl Wal {
     ///
     /// # Errors
     /// Any error poisons the log.
-    pub fn release(&mut self, before: SegmentNumber) -> Result<(), WalError> {
-        self.check()?;
+    pub fn release_segments(&mut self, before: SegmentNumber) -> Result<(), WalError> {
+        self.check_not_poisoned()?;
         let released = self.release_files(before.min(self.end.segment));
         self.poison_on_error(released)
     }
@@ -344,7 +351,7 @@ impl Wal {
     fn release_files(&self, before: SegmentNumber) -> Result<(), WalError> {
         let mut any = false;
         while let Some((segment, file)) = self.segments.pop_below(before) {
-            self.spares.recycle(&name_of(segment), file)?;
+            self.spares.recycle_segment(&segment_file_name(segment), file)?;
             any = true;
         }
         if any {
@@ -355,10 +362,10 @@ impl Wal {
 
     fn sync_directory(&self) -> Result<(), WalError> {
         let name = self.directory.display().to_string();
-        self.disk.sync_dir(&self.directory).map_err(WalError::disk(&name, "syncing"))
+        self.disk.sync_dir(&self.directory).map_err(WalError::io_error_mapper(&name, "syncing"))
     }
 
-    fn check(&self) -> Result<(), WalError> {
+    fn check_not_poisoned(&self) -> Result<(), WalError> {
         match &self.poison {
             Some(cause) => Err(WalError::Poisoned { cause: cause.clone() }),
             None => Ok(()),
@@ -378,7 +385,7 @@ impl Wal {
     }
 
     /// Appends a frame to the staging buffer, which must have capacity for it.
-    fn stage(&mut self, mut header: Header, body: &[u8]) -> Position {
+    fn stage_frame(&mut self, mut header: WalFrameHeader, body: &[u8]) -> FramePosition {
         let start = self.staging.used;
         let body_start = start + HEADER_BYTES;
         let body_end = body_start + body.len();
@@ -393,11 +400,11 @@ impl Wal {
         bytes[start..body_start].copy_from_slice(header.as_bytes());
         self.staging.last = Some((start, header));
         self.staging.used = end;
-        header.position(self.end.offset + start as u64)
+        header.position_at(self.end.offset + start as u64)
     }
 
     fn write_staged(&mut self) -> Result<(), WalError> {
-        let Staging { blocks, used, last } = &mut self.staging;
+        let StagedBatch { blocks, used, last } = &mut self.staging;
         let Some((start, mut header)) = last.take() else { return Ok(()) };
         let bytes = blocks.as_mut_slice();
         header.mark_last();
@@ -408,7 +415,7 @@ impl Wal {
         bytes[*used..padded_bytes + zero_filled].fill(0);
 
         let written = self.end.file.write_durable_at(&bytes[..padded_bytes + zero_filled], self.end.offset);
-        written.map_err(WalError::disk(&name_of(self.end.segment), "writing"))?;
+        written.map_err(WalError::io_error_mapper(&segment_file_name(self.end.segment), "writing"))?;
         self.end.written = self.end.written.max(self.end.offset + (padded_bytes + zero_filled) as u64);
         self.end.offset += padded_bytes as u64;
         self.end.when.batch += 1;
@@ -417,23 +424,26 @@ impl Wal {
     }
 
     /// Continues in a new segment. The staging buffer must be empty.
-    fn rotate(&mut self) -> Result<(), WalError> {
+    fn rotate_segment(&mut self) -> Result<(), WalError> {
         assert!(self.staging.used == 0, "a batch must not span segments");
-        let spare = self.spares.take()?;
+        let spare = self.spares.take_or_create()?;
         let rotated = self.rotate_into(spare);
         self.poison_on_error(rotated)
     }
 
     /// Writes the header and the persistent control records durably to the spare file, then renames it to
     /// make it the new segment.
-    fn rotate_into(&mut self, spare: Spare) -> Result<(), WalError> {
+    fn rotate_into(&mut self, spare: SpareFile) -> Result<(), WalError> {
         let segment = self.end.segment.next();
-        let name = name_of(segment);
+        let name = segment_file_name(segment);
         let (limit, when) = (self.options.segment_bytes, self.end.when);
         let info = SegmentInfo { segment, bytes: limit, previous_end: self.end.offset, when };
         let block = info.encode(self.options.identity);
-        spare.file.write_durable_at(block.as_slice(), 0).map_err(WalError::disk(&name, "writing"))?;
-        let written = if spare.space == Space::Written { limit } else { FIRST_BATCH };
+        spare
+            .file
+            .write_durable_at(block.as_slice(), 0)
+            .map_err(WalError::io_error_mapper(&name, "writing"))?;
+        let written = if spare.space == SpaceAllocation::Written { limit } else { FIRST_BATCH };
         self.end = WritePosition {
             segment,
             file: Arc::clone(&spare.file),
@@ -444,7 +454,7 @@ impl Wal {
         };
         self.rewrite_controls()?;
         let renamed = self.disk.rename(&self.directory.join(&spare.name), &self.directory.join(&name));
-        renamed.map_err(WalError::disk(&name, "naming"))?;
+        renamed.map_err(WalError::io_error_mapper(&name, "naming"))?;
         self.sync_directory()?;
         self.segments.insert(segment, spare.file);
         self.settled = true;
@@ -457,19 +467,19 @@ impl Wal {
         let persistent_controls = core::mem::take(&mut self.persistent_controls);
         for control in persistent_controls.controls() {
             let body = match control {
-                Control::Keep { body, .. } => body,
-                Control::Truncate { .. } | Control::Purge { .. } | Control::Forget { .. } => &[],
+                WalControl::Keep { body, .. } => body,
+                WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::Forget { .. } => &[],
             };
             let frame = frame_bytes(body.len());
             if self.staging.used + frame > self.staging.blocks.len() {
                 self.write_staged()?;
             }
-            if padded(self.staging.used + frame) > self.remaining_bytes() {
+            if padded_batch_bytes(self.staging.used + frame) > self.remaining_bytes() {
                 return Err(WalError::InvalidOptions {
                     rule: "a segment must be large enough for the persistent control records of all groups",
                 });
             }
-            self.stage(Header::control(&control), body);
+            self.stage_frame(WalFrameHeader::for_control(&control), body);
         }
         self.persistent_controls = persistent_controls;
         self.write_staged()
@@ -477,18 +487,18 @@ impl Wal {
 }
 
 /// Returns the size of a batch on disk.
-fn padded(bytes: usize) -> u64 {
+fn padded_batch_bytes(bytes: usize) -> u64 {
     bytes.next_multiple_of(BLOCK_BYTES) as u64
 }
 
 /// Splits the segments among `names` into those below `from` and the rest, which must be contiguous.
-fn split(
+fn partition_segments(
     names: &[String],
     from: SegmentNumber,
 ) -> Result<(Vec<SegmentNumber>, Vec<SegmentNumber>), WalError> {
-    let segments = names.iter().filter_map(|name| number_of(name));
+    let segments = names.iter().filter_map(|name| parse_segment_file_name(name));
     let (covered, live): (Vec<_>, Vec<_>) = segments.partition(|segment| *segment < from);
-    let missing = |segment| WalError::Missing { file: name_of(segment) };
+    let missing = |segment| WalError::Missing { file: segment_file_name(segment) };
     let first = live.first().copied();
     if from > SegmentNumber::FIRST && first != Some(from) {
         return Err(missing(from));
@@ -501,11 +511,11 @@ fn split(
     Ok((covered, live))
 }
 
-struct Recovered {
-    segments: Segments,
+struct RecoveredLog {
+    segments: WalSegmentFiles,
     /// The position at which writing continues in a new epoch, and whether it is inside a torn batch.
     end: Option<(WritePosition, bool)>,
-    recovery: Recovery,
+    recovery: WalRecovery,
 }
 
 /// Reads all segments and prepares the log for writing.
@@ -515,14 +525,14 @@ fn recover(
     options: &WalOptions,
     live: &[SegmentNumber],
     visit: &mut FrameVisitor<'_>,
-) -> Result<Recovered, WalError> {
+) -> Result<RecoveredLog, WalError> {
     let (first, last) = (SegmentNumber::FIRST, SegmentNumber::FIRST);
-    let recovery = Recovery { first, last, frames: 0, bytes: 0, torn: None, created: live.is_empty() };
-    let mut recovered = Recovered { segments: Segments::default(), end: None, recovery };
+    let recovery = WalRecovery { first, last, frames: 0, bytes: 0, torn: None, created: live.is_empty() };
+    let mut recovered = RecoveredLog { segments: WalSegmentFiles::default(), end: None, recovery };
     let mut previous: Option<SegmentFile> = None;
     for &segment in live {
-        let name = name_of(segment);
-        let file = disk.open(&directory.join(&name)).map_err(WalError::disk(&name, "opening"))?;
+        let name = segment_file_name(segment);
+        let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
         recovered.segments.insert(segment, Arc::clone(&file));
         let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
         if let Some(segment_file) = previous.replace(SegmentFile { name, file, info }) {
@@ -536,7 +546,7 @@ fn recover(
 }
 
 /// Reads all segments without changing anything.
-fn read_all(
+fn read_all_segments(
     disk: &Arc<dyn Disk>,
     directory: &Path,
     options: &WalOptions,
@@ -544,8 +554,8 @@ fn read_all(
     visit: &mut FrameVisitor<'_>,
 ) -> Result<(), WalError> {
     let open = |segment: SegmentNumber| {
-        let name = name_of(segment);
-        let file = disk.open(&directory.join(&name)).map_err(WalError::disk(&name, "opening"))?;
+        let name = segment_file_name(segment);
+        let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
         let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
         Ok::<_, WalError>(SegmentFile { name, file, info })
     };
@@ -575,7 +585,7 @@ impl SegmentFile {
         &self,
         next: &SegmentInfo,
         identity: u64,
-        recovery: &mut Recovery,
+        recovery: &mut WalRecovery,
         visit: &mut FrameVisitor<'_>,
     ) -> Result<(), WalError> {
         let mut scanner = SegmentScanner::open(self.file.as_ref(), &self.name, self.info, identity)?;
@@ -583,7 +593,7 @@ impl SegmentFile {
         scanner.add_totals_to(recovery);
         if next.when.batch != scanner.when.batch + 1 || next.when.epoch < scanner.when.epoch {
             let reason = "the segment does not continue the previous one";
-            return Err(WalError::Corrupt { file: name_of(next.segment), offset: 0, reason });
+            return Err(WalError::Corrupt { file: segment_file_name(next.segment), offset: 0, reason });
         }
         Ok(())
     }
@@ -593,19 +603,23 @@ impl SegmentFile {
     /// dropped. All earlier batches were durable before this one was started.
     fn rewrite_last_batch(&self, from: u64, to: u64) -> Result<(), WalError> {
         let bytes = to.next_multiple_of(BLOCK_BYTES as u64) - from;
-        let mut batch = Blocks::zeroed(usize::try_from(bytes).unwrap_or(usize::MAX));
+        let mut batch = BlockAlignedBuffer::zeroed(usize::try_from(bytes).unwrap_or(usize::MAX));
         if bytes == 0 {
-            return self.file.sync().map_err(WalError::disk(&self.name, "syncing"));
+            return self.file.sync().map_err(WalError::io_error_mapper(&self.name, "syncing"));
         }
-        self.file.read_at(batch.as_mut_slice(), from).map_err(WalError::disk(&self.name, "reading"))?;
-        self.file.write_durable_at(batch.as_slice(), from).map_err(WalError::disk(&self.name, "writing"))
+        self.file
+            .read_at(batch.as_mut_slice(), from)
+            .map_err(WalError::io_error_mapper(&self.name, "reading"))?;
+        self.file
+            .write_durable_at(batch.as_slice(), from)
+            .map_err(WalError::io_error_mapper(&self.name, "writing"))
     }
 
     /// Reads the last segment up to its tail.
     fn read_last(
         self,
         identity: u64,
-        recovery: &mut Recovery,
+        recovery: &mut WalRecovery,
         visit: &mut FrameVisitor<'_>,
     ) -> Result<(WritePosition, bool), WalError> {
         let segment = self.info.segment;

@@ -147,7 +147,7 @@ impl CheckedLoan {
         for (invariant, result) in results {
             self.record(invariant, result);
         }
-        let exported = LoanResponse::of(&self.scenario.book, LOAN).unwrap();
+        let exported = LoanResponse::from_book(&self.scenario.book, LOAN).unwrap();
         self.record("L1", export::export_agrees(&exported, &after, &self.scenario.product));
         let book = &self.scenario.book;
         let errors = book.loans().audit(book.accounts());

@@ -3,8 +3,8 @@
 //! Unless another site has already taken over, this is the first step of a planned switchover. The command then fences only after a
 //! standby has applied everything up to the start of the command, and succeeds only after that standby has applied the rest.
 
-use super::{Debounce, POLL_INTERVAL, confirm_by_typing, lost, status_from_leader};
-use crate::connect::{ClusterArgs, block_on, failure};
+use super::{POLL_INTERVAL, ProblemDebouncer, confirm_by_typing, lost, status_from_leader};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_api::{Client, wire};
@@ -55,8 +55,8 @@ pub(super) struct SuccessorSite {
 impl SuccessorSite {
     pub(super) async fn connect(reach: &ClusterArgs, address: &str, cluster: &str) -> Result<Self, Failure> {
         let reach = reach.with_endpoints(address);
-        let client = reach.client()?;
-        let status = client.status().await.map_err(failure)?;
+        let client = reach.create_client()?;
+        let status = client.status().await.map_err(client_failure)?;
         let takeover = status.takeover.filter(|takeover| takeover.cluster == cluster);
         if takeover.is_none() && status.standby.is_none_or(|standby| standby.cluster != cluster) {
             return Err(Failure::rejected(format!(
@@ -70,8 +70,8 @@ impl SuccessorSite {
 /// Runs `fen cluster fence`.
 pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Failure> {
     block_on(async {
-        let client = arguments.reach.client()?;
-        let status = client.status().await.map_err(failure)?;
+        let client = arguments.reach.create_client()?;
+        let status = client.status().await.map_err(client_failure)?;
         let cluster = &status.cluster_id;
         let successor = match &arguments.successor {
             Some(address) => Some(SuccessorSite::connect(&arguments.reach, address, cluster).await?),
@@ -83,7 +83,7 @@ pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Fa
             return Err(Failure::rejected(format!(
                 "{address}: this site has not taken over from cluster {cluster}"
             ))
-            .help("fen cluster promote, on the standby"));
+            .with_help("fen cluster promote, on the standby"));
         }
         // The server rejects a fence on a standby.
         let is_planned = takeover.is_none() && !arguments.accept_data_loss && status.standby.is_none();
@@ -95,18 +95,18 @@ pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Fa
                 check_switchover(&client, successor).await?;
             }
             let (site, term) = takeover.map_or(("", 0), |takeover| (&takeover.site, takeover.term));
-            client.fence(cluster, site, term).await.map_err(failure)?;
+            client.fence(cluster, site, term).await.map_err(client_failure)?;
         }
         await_shards(&client).await?;
         if let Some((successor, takeover)) = successor.zip(takeover).filter(|_| arguments.lost) {
-            return lost::list(&client, &successor.client, &takeover.feed, json).await;
+            return lost::list_lost_records(&client, &successor.client, &takeover.feed, json).await;
         }
         let stopped_at = confirm_fence(&client).await?;
         // A site that was fenced earlier may have a successor that this command does not specify.
         let awaits_standby = is_planned && (status.fence.is_none() || successor.is_some());
         let standby =
             if awaits_standby { Some(await_handover(&client, successor, stopped_at).await?) } else { None };
-        report(cluster, stopped_at, standby.as_deref(), json)
+        print_fence_result(cluster, stopped_at, standby.as_deref(), json)
     })
 }
 
@@ -115,7 +115,7 @@ async fn await_shards(client: &Client) -> Result<(), Failure> {
     let confirmed = await_fence(client, |fence| fence.is_confirmed || fence.stopped_at > 0).await?;
     confirmed.map(drop).ok_or_else(|| {
         Failure::unreachable("the fence is recorded, but not every shard has confirmed it")
-            .help("fen cluster status names the shard without a quorum; then repeat the command")
+            .with_help("fen cluster status names the shard without a quorum; then repeat the command")
     })
 }
 
@@ -125,7 +125,7 @@ pub(super) async fn confirm_fence(client: &Client) -> Result<Option<u64>, Failur
     Ok(await_fence(client, |fence| fence.stopped_at > 0).await?.map(|fence| fence.stopped_at))
 }
 
-fn report(
+fn print_fence_result(
     cluster: &str,
     stopped_at: Option<u64>,
     standby: Option<&str>,
@@ -151,16 +151,16 @@ pub(super) async fn check_switchover(
     successor: Option<&SuccessorSite>,
 ) -> Result<(), Failure> {
     let rejected = |reason: &str| {
-        Failure::rejected(format!("the site was not fenced and keeps serving: {reason}")).help(
+        Failure::rejected(format!("the site was not fenced and keeps serving: {reason}")).with_help(
             "name a working standby with --successor (ops/runbooks/SecondSite.md), or fence without one: --accept-data-loss",
         )
     };
-    let before = client.status().await.map_err(failure)?;
+    let before = client.status().await.map_err(client_failure)?;
     // Nodes of release 0.3.0 do not report their log time.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
     let now = if before.log_time > 0 { before.log_time } else { u64::try_from(now).unwrap_or(u64::MAX) };
     await_standby(client, successor, now).await?.map_err(|reason| rejected(&reason))?;
-    let after = client.status().await.map_err(failure)?;
+    let after = client.status().await.map_err(client_failure)?;
     if after.split.is_some() || after.shards_last != before.shards_last {
         return Err(rejected("a shard is being added: repeat the command when the split is complete"));
     }
@@ -175,7 +175,7 @@ pub(super) async fn await_handover(
 ) -> Result<String, Failure> {
     let incomplete = |reason: &str| {
         Failure::unreachable(format!("the site is fenced, but no standby has its last entries yet: {reason}"))
-            .help("restore the path from the log archive to the standby, then repeat the command with --successor")
+            .with_help("restore the path from the log archive to the standby, then repeat the command with --successor")
     };
     let stopped_at = stopped_at.ok_or_else(|| incomplete("the site cannot write to its log archive"))?;
     await_standby(client, successor, stopped_at).await?.map_err(|reason| incomplete(&reason))
@@ -187,7 +187,7 @@ async fn await_standby(
     successor: Option<&SuccessorSite>,
     log_time: u64,
 ) -> Result<Result<String, String>, Failure> {
-    let (deadline, mut debounce) = (Instant::now() + STANDBY_TIMEOUT, Debounce::default());
+    let (deadline, mut debounce) = (Instant::now() + STANDBY_TIMEOUT, ProblemDebouncer::default());
     loop {
         let standbys = match successor {
             Some(successor) => {
@@ -197,7 +197,7 @@ async fn await_standby(
                 }
                 status.standby.into_iter().collect()
             }
-            None => client.status().await.map_err(failure)?.standbys,
+            None => client.status().await.map_err(client_failure)?.standbys,
         };
         // A pending promotion may be blocked only because this site still runs.
         let may_catch_up =
@@ -206,7 +206,7 @@ async fn await_standby(
         if let Some(standby) = working.iter().find(|standby| standby.reached >= log_time) {
             return Ok(Ok(standby.site.clone()));
         }
-        if debounce.persists(working.is_empty()) || Instant::now() > deadline {
+        if debounce.update_and_check_persistent(working.is_empty()) || Instant::now() > deadline {
             return Ok(Err(match (working.first(), blocked.first()) {
                 (Some(standby), _) => {
                     format!("standby {} is {} s behind", standby.site, standby.behind_ms.div_ceil(1_000))
@@ -228,7 +228,7 @@ async fn await_fence(
 ) -> Result<Option<wire::FenceStatus>, Failure> {
     let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
     loop {
-        let fence = client.status().await.map_err(failure)?.fence.filter(&is_done);
+        let fence = client.status().await.map_err(client_failure)?.fence.filter(&is_done);
         if fence.is_some() || Instant::now() > deadline {
             return Ok(fence);
         }

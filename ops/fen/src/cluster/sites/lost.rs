@@ -3,7 +3,7 @@
 //! Operators resubmit from this list, so every record is classified by what must be done with it. A record that moved no money, or that
 //! the ledger derived from another command, never appears as a payment.
 
-use crate::connect::failure;
+use crate::connect::client_failure;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, currency, plural, unsigned_money};
 use fen_api::{Client, records};
@@ -35,7 +35,7 @@ enum LossKind {
 }
 
 impl LossKind {
-    fn of(record: &Transfer) -> Self {
+    fn from_transfer(record: &Transfer) -> Self {
         if is_clearing(record.credit_account_id) {
             Self::Incomplete
         } else if LEDGER_CODES.contains(&record.code.get()) {
@@ -75,14 +75,14 @@ struct LostRecords {
 }
 
 /// Runs `fen cluster fence --lost`.
-pub(super) async fn list(
+pub(super) async fn list_lost_records(
     client: &Client,
     successor: &Client,
     feed: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
     let lost = LostRecords::fetch(client, successor, feed).await?;
-    print_stdout(&if json { format!("{}\n", lost.json()) } else { lost.text() })?;
+    print_stdout(&if json { format!("{}\n", lost.to_json()) } else { lost.to_text() })?;
     let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LossKind::Incomplete)
         || !lost.accounts.is_empty()
         || lost.other_commands > 0;
@@ -95,20 +95,20 @@ impl LostRecords {
         let (mut missing, mut expired, mut seen_accounts) =
             (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         loop {
-            let page = client.lost(&position).await.map_err(failure)?;
+            let page = client.lost(&position).await.map_err(client_failure)?;
             let transfers = page.transfers.iter().map(records::transfer).collect::<Result<Vec<_>, _>>();
             let transfers = transfers
                 .map_err(|error| Failure::unreachable(format!("cannot decode a payment: {error}")))?;
             if !transfers.is_empty() {
                 let ids: Vec<_> = transfers.iter().map(|transfer| transfer.id).collect();
-                let found = successor.lookup_transfers(&ids).await.map_err(failure)?;
+                let found = successor.lookup_transfers(&ids).await.map_err(client_failure)?;
                 let absent = transfers.into_iter().zip(found).filter(|(_, found)| found.is_none());
                 missing.extend(absent.map(|(transfer, _)| (transfer.id, transfer)));
             }
             let opened = page.accounts.iter().map(|id| AccountId::new(records::wide(Some(*id))));
             let opened = accounts_to_reopen(opened, &mut seen_accounts);
             if !opened.is_empty() {
-                let found = successor.lookup_accounts(&opened).await.map_err(failure)?;
+                let found = successor.lookup_accounts(&opened).await.map_err(client_failure)?;
                 lost.accounts.extend(
                     opened.into_iter().zip(found).filter(|(_, found)| found.is_none()).map(|(id, _)| id),
                 );
@@ -116,14 +116,18 @@ impl LostRecords {
             expired.extend(page.expired.iter().map(|id| TransferId::new(records::wide(Some(*id)))));
             lost.other_commands += page.others;
             if page.is_end {
-                lost.classify(missing, expired);
+                lost.classify_missing_transfers(missing, expired);
                 return Ok(lost);
             }
             position = page.position;
         }
     }
 
-    fn classify(&mut self, mut missing: BTreeMap<TransferId, Transfer>, expired: BTreeSet<TransferId>) {
+    fn classify_missing_transfers(
+        &mut self,
+        mut missing: BTreeMap<TransferId, Transfer>,
+        expired: BTreeSet<TransferId>,
+    ) {
         let expired = undo_split_steps(&mut missing, expired);
         let is_void = |record: &&Transfer| record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         let voided = missing.values().filter(is_void).map(|void| void.pending_id);
@@ -131,19 +135,27 @@ impl LostRecords {
             voided.chain(expired).filter(|id| missing.contains_key(id)).collect();
         let remains =
             |record: &Transfer| !cancelled.contains(&record.id) && !cancelled.contains(&record.pending_id);
-        self.transfers =
-            missing.into_values().filter(remains).map(|record| (LossKind::of(&record), record)).collect();
+        self.transfers = missing
+            .into_values()
+            .filter(remains)
+            .map(|record| (LossKind::from_transfer(&record), record))
+            .collect();
         self.transfers.sort_by_key(|(_, record)| record.timestamp);
         self.cancelled = cancelled.into_iter().collect();
     }
 
-    fn of_kinds<'a>(&'a self, kinds: &'a [LossKind]) -> impl Iterator<Item = &'a (LossKind, Transfer)> {
+    fn transfers_of_kinds<'a>(
+        &'a self,
+        kinds: &'a [LossKind],
+    ) -> impl Iterator<Item = &'a (LossKind, Transfer)> {
         self.transfers.iter().filter(|(kind, _)| kinds.contains(kind))
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         let list = |kinds: &[LossKind]| {
-            self.of_kinds(kinds).map(|(kind, record)| record_json(*kind, record)).collect::<Vec<_>>()
+            self.transfers_of_kinds(kinds)
+                .map(|(kind, record)| record_json(*kind, record))
+                .collect::<Vec<_>>()
         };
         json!({
             "payments": list(&[LossKind::Payment, LossKind::Post]),
@@ -157,11 +169,11 @@ impl LostRecords {
         })
     }
 
-    fn text(&self) -> String {
+    fn to_text(&self) -> String {
         let mut lines: Vec<String> =
             self.accounts.iter().map(|account| format!("account {account} was opened")).collect();
         lines.extend(self.transfers.iter().map(|(kind, record)| record_text(*kind, record)));
-        let total = |kinds: &[LossKind]| self.of_kinds(kinds).count() as u64;
+        let total = |kinds: &[LossKind]| self.transfers_of_kinds(kinds).count() as u64;
         let payments = total(&[LossKind::Payment, LossKind::Post]);
         let advice = if payments > 0 { ": resubmit in this order, with the same ids and flags" } else { "" };
         lines.push(format!(
@@ -280,7 +292,7 @@ mod tests {
     const POST: TransferFlags = TransferFlags::POST_PENDING_TRANSFER;
     const VOID: TransferFlags = TransferFlags::VOID_PENDING_TRANSFER;
 
-    fn record(id: u128, flags: TransferFlags, pending_id: u128) -> Transfer {
+    fn sample_transfer(id: u128, flags: TransferFlags, pending_id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
             flags,
@@ -290,12 +302,18 @@ mod tests {
     }
 
     /// Classifies records that were committed in this order.
-    fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(LossKind, u128)>, LostRecords) {
+    fn classify_in_commit_order(
+        records: &[Transfer],
+        expired: &[u128],
+    ) -> (Vec<(LossKind, u128)>, LostRecords) {
         let stamped = (1..)
             .zip(records)
             .map(|(time, record)| (record.id, Transfer { timestamp: Timestamp::new(time), ..*record }));
         let mut lost = LostRecords::default();
-        lost.classify(stamped.collect(), expired.iter().copied().map(TransferId::new).collect());
+        lost.classify_missing_transfers(
+            stamped.collect(),
+            expired.iter().copied().map(TransferId::new).collect(),
+        );
         (lost.transfers.iter().map(|(kind, record)| (*kind, record.id.get())).collect(), lost)
     }
 
@@ -303,17 +321,17 @@ mod tests {
     fn only_records_that_moved_a_clients_money_are_payments() {
         let clearing = clearing_account(1, 2, LedgerCode::new(156)).unwrap();
         let records = [
-            record(1, PENDING, 0),
-            record(2, VOID, 1),
-            record(3, PENDING, 0),
-            record(9, PENDING, 0),
-            record(4, POST, 9),
-            record(5, VOID, 77),
-            record(6, TransferFlags::NONE, 0),
-            Transfer { code: Code::new(9_200), ..record(7, TransferFlags::NONE, 0) },
-            Transfer { credit_account_id: clearing, ..record(8, PENDING, 0) },
+            sample_transfer(1, PENDING, 0),
+            sample_transfer(2, VOID, 1),
+            sample_transfer(3, PENDING, 0),
+            sample_transfer(9, PENDING, 0),
+            sample_transfer(4, POST, 9),
+            sample_transfer(5, VOID, 77),
+            sample_transfer(6, TransferFlags::NONE, 0),
+            Transfer { code: Code::new(9_200), ..sample_transfer(7, TransferFlags::NONE, 0) },
+            Transfer { credit_account_id: clearing, ..sample_transfer(8, PENDING, 0) },
         ];
-        let (kinds, lost) = classify(&records, &[3, 78]);
+        let (kinds, lost) = classify_in_commit_order(&records, &[3, 78]);
         let expected = [
             (LossKind::Reservation, 9),
             (LossKind::Post, 4),
@@ -323,11 +341,11 @@ mod tests {
             (LossKind::Incomplete, 8),
         ];
         assert_eq!(kinds, expected);
-        let json = lost.json();
+        let json = lost.to_json();
         assert_eq!(json["cancelled_reservations"], json!(["1", "3"]));
         assert_eq!(json["payments"].as_array().unwrap().len(), 2);
         assert_eq!(json["payments"][0]["flags"], json!(["post_pending_transfer"]));
-        assert!(lost.text().contains("2 payments were lost"));
+        assert!(lost.to_text().contains("2 payments were lost"));
     }
 
     #[test]
@@ -342,12 +360,12 @@ mod tests {
     fn a_reservation_that_a_split_moved_is_not_cancelled() {
         let step = |step| step_id(TransferId::new(1), step).get();
         let records = [
-            record(1, PENDING, 0),
-            record(step(Step::Release), VOID, 1),
-            record(step(Step::Hold), PENDING, 0),
-            record(2, POST, step(Step::Hold)),
+            sample_transfer(1, PENDING, 0),
+            sample_transfer(step(Step::Release), VOID, 1),
+            sample_transfer(step(Step::Hold), PENDING, 0),
+            sample_transfer(2, POST, step(Step::Hold)),
         ];
-        let (kinds, lost) = classify(&records, &[]);
+        let (kinds, lost) = classify_in_commit_order(&records, &[]);
         assert_eq!(kinds, [(LossKind::Reservation, 1), (LossKind::Post, 2)]);
         assert_eq!(lost.transfers[1].1.pending_id, TransferId::new(1));
     }

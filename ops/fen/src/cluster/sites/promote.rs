@@ -1,7 +1,7 @@
 //! `fen cluster promote`: a standby takes over from its primary.
 
-use super::{Debounce, POLL_INTERVAL, confirm_by_typing, status_from_leader};
-use crate::connect::{ClusterArgs, block_on, failure};
+use super::{POLL_INTERVAL, ProblemDebouncer, confirm_by_typing, status_from_leader};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use clap::Args;
 use fen_api::{Client, wire};
@@ -81,14 +81,14 @@ pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(),
 }
 
 async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::TakeoverStatus, Failure> {
-    let client = arguments.reach.client()?;
-    let status = client.status().await.map_err(failure)?;
+    let client = arguments.reach.create_client()?;
+    let status = client.status().await.map_err(client_failure)?;
     if let (None, Some(takeover)) = (&status.standby, status.takeover) {
         return Ok(takeover);
     }
     let standby = status.standby.ok_or_else(|| {
         Failure::rejected("this site is not a standby, so it cannot be promoted")
-            .help("specify an address of the standby with --endpoint")
+            .with_help("specify an address of the standby with --endpoint")
     })?;
     if status.access != "closed" || arguments.confirm.is_some() {
         let question = format!(
@@ -100,28 +100,28 @@ async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::Takeover
         confirm_by_typing(arguments.confirm.as_deref(), &standby.site, &question)?;
     }
     if arguments.accept_data_loss {
-        client.promote_accepting_data_loss(&standby.site).await.map_err(failure)?;
+        client.promote_accepting_data_loss(&standby.site).await.map_err(client_failure)?;
     } else {
         // The standby enforces this too, but a promotion that it has recorded stays pending.
         if !standby.is_taking_over {
             check_no_data_loss(&arguments.reach, &client).await?;
         }
-        client.promote(&standby.site).await.map_err(failure)?;
+        client.promote(&standby.site).await.map_err(client_failure)?;
     }
     await_takeover(&arguments.reach, &client).await
 }
 
 async fn check_no_data_loss(reach: &ClusterArgs, client: &Client) -> Result<(), Failure> {
-    let mut debounce = Debounce::default();
+    let mut debounce = ProblemDebouncer::default();
     loop {
         let standby = status_from_leader(reach, client).await?.standby;
         let Some(standby) = standby.filter(|standby| !standby.data_loss.is_empty()) else { return Ok(()) };
-        if debounce.persists(true) {
+        if debounce.update_and_check_persistent(true) {
             return Err(Failure::rejected(format!(
                 "nothing was changed, because {}",
                 describe_loss(&standby)
             ))
-            .help(DATA_LOSS_HELP));
+            .with_help(DATA_LOSS_HELP));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -131,25 +131,25 @@ pub(super) async fn await_takeover(
     reach: &ClusterArgs,
     client: &Client,
 ) -> Result<wire::TakeoverStatus, Failure> {
-    let (deadline, mut debounce) = (Instant::now() + TAKEOVER_TIMEOUT, Debounce::default());
+    let (deadline, mut debounce) = (Instant::now() + TAKEOVER_TIMEOUT, ProblemDebouncer::default());
     loop {
         let status = status_from_leader(reach, client).await?;
         if let Some(takeover) = status.takeover {
             return Ok(takeover);
         }
         let standby = status.standby.unwrap_or_default();
-        if debounce.persists(!standby.data_loss.is_empty()) {
+        if debounce.update_and_check_persistent(!standby.data_loss.is_empty()) {
             return Err(Failure::rejected(format!(
                 "the promotion is pending, and completes automatically once the cause is resolved: {}",
                 describe_loss(&standby)
             ))
-            .help(DATA_LOSS_HELP));
+            .with_help(DATA_LOSS_HELP));
         }
         if Instant::now() > deadline {
             let reason =
                 if standby.fault.is_empty() { String::new() } else { format!(": {}", standby.fault) };
             return Err(Failure::unreachable(format!("the promotion has not completed yet{reason}"))
-                .help("check fen cluster status; the command is safe to repeat"));
+                .with_help("check fen cluster status; the command is safe to repeat"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

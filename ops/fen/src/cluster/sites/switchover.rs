@@ -5,7 +5,7 @@
 
 use super::fence::{SuccessorSite, await_handover, check_switchover, confirm_fence};
 use super::{confirm_by_typing, promote};
-use crate::connect::{ClusterArgs, block_on, failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use clap::Args;
 use fen_api::{Client, wire};
@@ -49,11 +49,11 @@ pub(crate) fn run(arguments: &SwitchoverArguments, json: bool) -> Result<(), Fai
 }
 
 async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::TakeoverStatus, Failure> {
-    let primary = arguments.reach.client()?;
-    let status = primary.status().await.map_err(failure)?;
+    let primary = arguments.reach.create_client()?;
+    let status = primary.status().await.map_err(client_failure)?;
     if status.standby.is_some() {
         return Err(Failure::rejected("--endpoint is a standby")
-            .help("name the primary with --endpoint, and the standby with --to"));
+            .with_help("name the primary with --endpoint, and the standby with --to"));
     }
     let successor = SuccessorSite::connect(&arguments.reach, &arguments.to, &status.cluster_id).await?;
     let takeover = match &successor.takeover {
@@ -65,7 +65,7 @@ async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::TakeoverSt
             "site {} has taken over, but without the primary's confirmation that it has everything",
             takeover.site
         ))
-        .help("fence the old site and list what is missing: fen cluster fence --lost --endpoint FIRST --successor STANDBY"));
+        .with_help("fence the old site and list what is missing: fen cluster fence --lost --endpoint FIRST --successor STANDBY"));
     }
     Ok(takeover)
 }
@@ -75,25 +75,26 @@ async fn hand_over(
     (primary, status): (&Client, &wire::StatusReply),
     successor: &SuccessorSite,
 ) -> Result<wire::TakeoverStatus, Failure> {
-    let (cluster, standby) = (&status.cluster_id, successor.client.status().await.map_err(failure)?);
+    let (cluster, standby) = (&status.cluster_id, successor.client.status().await.map_err(client_failure)?);
     let (site, needs_approval) = (standby.standby.unwrap_or_default().site, standby.access == "closed");
     let question =
         format!("Site {site} will replace cluster {cluster}, permanently. Type the site's name to confirm:");
     confirm_by_typing(arguments.confirm.as_deref(), &site, &question)?;
     if status.fence.is_none() {
         check_switchover(primary, Some(successor)).await.map_err(|error| {
-            error.help("fen cluster status on both sites shows the cause; see ops/runbooks/SecondSite.md")
+            error
+                .with_help("fen cluster status on both sites shows the cause; see ops/runbooks/SecondSite.md")
         })?;
     }
     // The first operator's request fails here, before customers are affected.
     if needs_approval {
-        successor.client.promote(&site).await.map_err(failure)?;
+        successor.client.promote(&site).await.map_err(client_failure)?;
     }
-    primary.fence(cluster, "", 0).await.map_err(failure)?;
+    primary.fence(cluster, "", 0).await.map_err(client_failure)?;
     let stopped_at = confirm_fence(primary).await?;
     await_handover(primary, Some(successor), stopped_at).await.map_err(|error| {
-        error.help("restore the path from the log archive to the standby, then repeat the command")
+        error.with_help("restore the path from the log archive to the standby, then repeat the command")
     })?;
-    successor.client.promote(&site).await.map_err(failure)?;
+    successor.client.promote(&site).await.map_err(client_failure)?;
     promote::await_takeover(&successor.reach, &successor.client).await
 }

@@ -54,10 +54,10 @@ const GIVEN_NAMES: [(&str, &str); 19] = [
     ("Hui", "慧"),
 ];
 
-const STREETS: [&str; 4] = ["Market Street", "Harbour Road", "Temple Lane", "Station Square"];
+const STREET_NAMES: [&str; 4] = ["Market Street", "Harbour Road", "Temple Lane", "Station Square"];
 
 /// Each loan officer and their branch.
-const OFFICERS: [(&str, &str); 5] = [
+const OFFICERS_AND_BRANCHES: [(&str, &str); 5] = [
     ("Anna", "Old Town"),
     ("Bo", "Old Town"),
     ("Chen", "Harbour"),
@@ -82,9 +82,9 @@ pub(super) static PRODUCTS: [SampleProduct; 3] = [
 
 /// A customer, by zero-based index.
 #[derive(Clone, Copy)]
-pub(super) struct Customer(pub(super) u32);
+pub(super) struct SampleCustomer(pub(super) u32);
 
-impl Customer {
+impl SampleCustomer {
     /// Returns a number below `limit` that depends only on the customer and the purpose (SplitMix64).
     pub(super) fn pseudorandom_below(self, purpose: u32, limit: u32) -> u32 {
         let mut mixed = (u64::from(self.0) << 32 | u64::from(purpose)).wrapping_add(0x9E37_79B9_7F4A_7C15);
@@ -93,19 +93,20 @@ impl Customer {
         u32::try_from((mixed ^ (mixed >> 31)) % u64::from(limit)).unwrap_or(0)
     }
 
-    pub(super) fn number(self) -> u64 {
+    pub(super) fn customer_number(self) -> u64 {
         FIRST_CUSTOMER + u64::from(self.0)
     }
 
-    pub(super) fn account(self) -> AccountId {
-        AccountId::new(u128::from(self.number()) << 64 | 1)
+    pub(super) fn account_id(self) -> AccountId {
+        AccountId::new(u128::from(self.customer_number()) << 64 | 1)
     }
 
     pub(super) fn details(self) -> CustomerDetails {
         let index = self.0 as usize;
         let (family, given) =
             (FAMILY_NAMES[index % FAMILY_NAMES.len()], GIVEN_NAMES[index % GIVEN_NAMES.len()]);
-        let address = format!("{} {}", 1 + self.pseudorandom_below(1, 180), STREETS[index % STREETS.len()]);
+        let address =
+            format!("{} {}", 1 + self.pseudorandom_below(1, 180), STREET_NAMES[index % STREET_NAMES.len()]);
         CustomerDetails::default()
             .with(DetailField::Name, &format!("{} {}", family.0, given.0))
             .with(DetailField::OtherName, &format!("{}{}", family.1, given.1))
@@ -116,28 +117,29 @@ impl Customer {
             .with(DetailField::Address, &address)
     }
 
-    pub(super) fn loan(self) -> u128 {
+    pub(super) fn loan_id(self) -> u128 {
         FIRST_LOAN + u128::from(self.0)
     }
 
-    pub(super) fn product(self) -> &'static SampleProduct {
+    pub(super) fn loan_product(self) -> &'static SampleProduct {
         &PRODUCTS[[0, 0, 1, 0, 2][self.0 as usize % 5]]
     }
 
     /// Returns the loan officer and the branch.
-    pub(super) fn officer(self) -> (&'static str, &'static str) {
-        OFFICERS[self.pseudorandom_below(3, 5) as usize]
+    pub(super) fn officer_and_branch(self) -> (&'static str, &'static str) {
+        OFFICERS_AND_BRANCHES[self.pseudorandom_below(3, 5) as usize]
     }
 
     /// Returns the amount borrowed, in fen.
-    pub(super) fn principal(self) -> u128 {
-        self.product().yuan_min * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
+    pub(super) fn principal_minor_units(self) -> u128 {
+        self.loan_product().yuan_min * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
     }
 
     /// Returns what the borrower sets aside each week, in fen: slightly more than the instalments need.
     pub(super) fn weekly_income(self) -> u128 {
-        let SampleProduct { annual_percent, months, .. } = self.product();
-        let instalment = self.principal() / months + self.principal() * annual_percent / 2_100;
+        let SampleProduct { annual_percent, months, .. } = self.loan_product();
+        let instalment =
+            self.principal_minor_units() / months + self.principal_minor_units() * annual_percent / 2_100;
         instalment / 400 * 100
     }
 

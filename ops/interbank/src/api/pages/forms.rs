@@ -20,7 +20,11 @@ const ORDER_FIELDS: [(&str, &str, bool); 8] = [
     ("loan", "Loan that this pays out (optional)", false),
 ];
 
-pub(super) fn order(engine: &PaymentEngine, caller: &ApiCaller<'_>, fields: &FormFields) -> Markup {
+pub(super) fn render_order_form(
+    engine: &PaymentEngine,
+    caller: &ApiCaller<'_>,
+    fields: &FormFields,
+) -> Markup {
     html! {
         p { "Paid in " (engine.rules.profile.currency) " through " (engine.rules.profile.name) "." }
         form.order method="post" action="/new" {
@@ -53,7 +57,7 @@ pub(super) fn read_order(fields: &FormFields) -> OrderRequest {
     }
 }
 
-fn choice(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
+fn select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
     html! {
         label { (label) select name=(name) required {
             option value="" { "Choose" }
@@ -66,7 +70,7 @@ fn text_field(label: &str, name: &str) -> Markup {
     html! { label { (label) input name=(name); } }
 }
 
-pub(super) fn operations(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Markup {
+pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Markup {
     let (state, follow_up) = (payment.state, &payment.follow_up);
     let is_unreturned = state.has_moved() && follow_up.returned_by.is_none();
     let (is_incoming, is_recalled) = (payment.kind == PaymentKind::Incoming, payment.open_recall().is_some());
@@ -78,7 +82,7 @@ pub(super) fn operations(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Mar
         forms.push(("cancel", "Cancel the payment", html! {}));
     }
     if state.is_in_doubt() {
-        let outcome = choice("Outcome", "outcome", &[("settled", "Settled"), ("rejected", "Rejected")]);
+        let outcome = select_field("Outcome", "outcome", &[("settled", "Settled"), ("rejected", "Rejected")]);
         let fields = html! { (outcome) (text_field("Evidence from the clearing house", "evidence")) };
         forms.push(("resolve", if follow_up.proposal.is_some() { "Confirm" } else { "Propose" }, fields));
     }
@@ -97,7 +101,7 @@ pub(super) fn operations(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Mar
             ("LEGL", "Legal reasons"),
         ];
         forms.push(("accept-recall", "Accept the recall and return the money", html! {}));
-        forms.push(("reject-recall", "Reject the recall", choice("Reason", "reason", &reasons)));
+        forms.push(("reject-recall", "Reject the recall", select_field("Reason", "reason", &reasons)));
     } else if is_incoming && is_unreturned {
         let reasons = [
             ("MS02", "The payee refuses it"),
@@ -106,7 +110,7 @@ pub(super) fn operations(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Mar
             ("AM05", "Duplicate"),
             ("RR04", "Regulatory reasons"),
         ];
-        forms.push(("return", "Return the money", choice("Reason", "reason", &reasons)));
+        forms.push(("return", "Return the money", select_field("Reason", "reason", &reasons)));
     } else if payment.kind == PaymentKind::Outgoing && is_unreturned && !is_recalled {
         let reasons = [
             ("DUPL", "Duplicate"),
@@ -114,10 +118,10 @@ pub(super) fn operations(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Mar
             ("FRAD", "Fraud"),
             ("CUST", "The payer requests it"),
         ];
-        forms.push(("recall", "Recall", choice("Reason", "reason", &reasons)));
+        forms.push(("recall", "Recall", select_field("Reason", "reason", &reasons)));
     }
     html! {
-        @if caller.has(ApiRole::Payments) && !forms.is_empty() {
+        @if caller.has_role(ApiRole::Payments) && !forms.is_empty() {
             h2 { "Actions" }
             @for (operation, button, fields) in &forms {
                 form method="post" action={ "/payments/" (payment.id) "/" (operation) } {

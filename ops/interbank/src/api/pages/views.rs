@@ -3,7 +3,7 @@
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
-use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp};
+use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp_from_ms};
 use crate::store::StoreTable;
 use crate::watchlist::WorkList;
 use maud::{Markup, html};
@@ -12,13 +12,13 @@ use serde_json::Value;
 const OVERVIEW_ROWS_MAX: usize = 10;
 const LIST_ROWS_MAX: usize = 200;
 
-fn text(value: &Value) -> String {
+fn json_value_text(value: &Value) -> String {
     value
         .as_str()
         .map_or_else(|| if value.is_null() { String::new() } else { value.to_string() }, str::to_owned)
 }
 
-fn age(seconds: i64) -> String {
+fn format_age(seconds: i64) -> String {
     match seconds {
         ..120 => format!("{seconds} s"),
         120..7_200 => format!("{} min", seconds / 60),
@@ -27,11 +27,11 @@ fn age(seconds: i64) -> String {
     }
 }
 
-fn status(payment: &PaymentRecord) -> Markup {
+fn render_status_badge(payment: &PaymentRecord) -> Markup {
     html! {
-        span class={ "status " (payment.status()) } {
-            (payment.status().replace('_', " "))
-            @if payment.state.is_in_doubt() { ", sent " (age((now_ms() - payment.sent_ms) / 1_000)) " ago" }
+        span class={ "status " (payment.status_name()) } {
+            (payment.status_name().replace('_', " "))
+            @if payment.state.is_in_doubt() { ", sent " (format_age((now_ms() - payment.sent_ms) / 1_000)) " ago" }
             @if payment.follow_up.returned > 0 { ", returned" }
         }
     }
@@ -45,51 +45,51 @@ fn message_link(hash: &str) -> Markup {
     html! { a href={ "/messages/" (hash) } { "Message " code { (hash.get(..12).unwrap_or(hash)) } } }
 }
 
-pub(super) fn title(payment: &PaymentRecord) -> String {
+pub(super) fn payment_title(payment: &PaymentRecord) -> String {
     let kind = match payment.kind {
         PaymentKind::Outgoing => "Outgoing payment",
         PaymentKind::Incoming => "Incoming payment",
         PaymentKind::OutgoingReturn => "Outgoing return",
         PaymentKind::IncomingReturn => "Incoming return",
     };
-    format!("{kind} of {}", payment.money())
+    format!("{kind} of {}", payment.currency_amount())
 }
 
-fn table(payments: &[PaymentRecord]) -> Markup {
+fn render_payments_table(payments: &[PaymentRecord]) -> Markup {
     html! {
         table {
             tr { th { "Payment" } th { "Payer" } th { "Payee" } th { "Status" } th { "Age" } }
             @for payment in payments {
                 tr {
-                    td { a href={ "/payments/" (payment.id) } { (title(payment)) } }
+                    td { a href={ "/payments/" (payment.id) } { (payment_title(payment)) } }
                     td { (payment.terms.debtor.name) }
                     td { (payment.terms.creditor.name) }
-                    td { (status(payment)) }
-                    td { (age((now_ms() - payment.created_ms) / 1_000)) }
+                    td { (render_status_badge(payment)) }
+                    td { (format_age((now_ms() - payment.created_ms) / 1_000)) }
                 }
             }
         }
     }
 }
 
-pub(super) fn list(
+pub(super) fn render_payment_list(
     engine: &PaymentEngine,
     list: Option<WorkList>,
     name: &str,
     after: Option<PaymentId>,
 ) -> Result<Markup, InterbankError> {
-    let payments = engine.list(list, after, LIST_ROWS_MAX)?;
+    let payments = engine.list_payments(list, after, LIST_ROWS_MAX)?;
     Ok(html! {
-        (table(&payments))
+        (render_payments_table(&payments))
         @if let Some(last) = payments.get(LIST_ROWS_MAX - 1) {
             p { a href={ "/lists/" (name) "?after=" (last.id) } { "Next page" } }
         }
     })
 }
 
-pub(super) fn overview(engine: &PaymentEngine) -> Result<Markup, InterbankError> {
-    let (status, currency) = (engine.status()?, &engine.rules.profile.currency);
-    let rejected = engine.newest(StoreTable::RejectedMessages, OVERVIEW_ROWS_MAX)?;
+pub(super) fn render_overview(engine: &PaymentEngine) -> Result<Markup, InterbankError> {
+    let (status, currency) = (engine.status_json()?, &engine.rules.profile.currency);
+    let rejected = engine.newest_records(StoreTable::RejectedMessages, OVERVIEW_ROWS_MAX)?;
     Ok(html! {
         @for key in ["transport_error", "failure"] {
             @if let Some(error) = status[key].as_str() { p role="alert" { (error) } }
@@ -100,55 +100,55 @@ pub(super) fn overview(engine: &PaymentEngine) -> Result<Markup, InterbankError>
                 @if let Some(amount) = status[key].as_str() { dt { (label) } dd { (amount) " " (currency) } }
             }
             @if status["in_doubt"] != 0 {
-                dt { "Oldest payment in doubt" } dd { (age(status["oldest_in_doubt_seconds"].as_i64().unwrap_or(0))) }
+                dt { "Oldest payment in doubt" } dd { (format_age(status["oldest_in_doubt_seconds"].as_i64().unwrap_or(0))) }
             }
             dt { "Screening" } dd { @if engine.screening.is_some() { "On" } @else { "Off" } }
         }
         @for (list, name, heading) in WorkList::ALL {
-            h2 { a href={ "/lists/" (name) } { (heading) } ": " (text(&status[name])) }
-            @if status[name] != 0 { (table(&engine.list(Some(list), None, OVERVIEW_ROWS_MAX)?)) }
+            h2 { a href={ "/lists/" (name) } { (heading) } ": " (json_value_text(&status[name])) }
+            @if status[name] != 0 { (render_payments_table(&engine.list_payments(Some(list), None, OVERVIEW_ROWS_MAX)?)) }
         }
         p { a href="/lists/all" { "All payments" } }
         h2 { "Reconciliations" }
-        @for report in engine.newest(StoreTable::Reconciliations, OVERVIEW_ROWS_MAX)? { (reconciliation(&report)) }
+        @for report in engine.newest_records(StoreTable::Reconciliations, OVERVIEW_ROWS_MAX)? { (render_reconciliation(&report)) }
         @if !rejected.is_empty() {
             h2 { "Rejected and unmatched messages" }
             table {
                 @for entry in &rejected {
-                    tr { td { time { (text(&entry["at"])) } } td { (text(&entry["text"])) } td { (message_link(&text(&entry["message"]))) } }
+                    tr { td { time { (json_value_text(&entry["at"])) } } td { (json_value_text(&entry["text"])) } td { (message_link(&json_value_text(&entry["message"]))) } }
                 }
             }
         }
     })
 }
 
-fn reconciliation(report: &Value) -> Markup {
+fn render_reconciliation(report: &Value) -> Markup {
     html! {
         p {
-            "Statement " (text(&report["statement"])) ": " (text(&report["matched"])) " entries matched, "
-            (text(&report["difference_count"])) " differences. " (message_link(&text(&report["message"])))
+            "Statement " (json_value_text(&report["statement"])) ": " (json_value_text(&report["matched"])) " entries matched, "
+            (json_value_text(&report["difference_count"])) " differences. " (message_link(&json_value_text(&report["message"])))
         }
         table {
             @for difference in report["differences"].as_array().into_iter().flatten().take(OVERVIEW_ROWS_MAX) {
                 tr {
-                    td { (text(&difference["kind"]).replace('_', " ")) }
+                    td { (json_value_text(&difference["kind"]).replace('_', " ")) }
                     td {
                         @if let Some(id) = difference["payment"].as_str() { (payment_link(id)) }
-                        @else { (text(&difference["transaction_id"])) }
+                        @else { (json_value_text(&difference["transaction_id"])) }
                     }
-                    td.amount { (text(&difference["amount"])) }
+                    td.amount { (json_value_text(&difference["amount"])) }
                 }
             }
         }
     }
 }
 
-fn party(party: &PaymentParty) -> String {
+fn format_party(party: &PaymentParty) -> String {
     let parts = [&party.name, &party.account, &party.bank].map(String::as_str);
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn payment(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup {
+pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup {
     let (terms, follow_up) = (&payment.terms, &payment.follow_up);
     let recall = follow_up.recall.as_ref().map(|recall| {
         let status = format!("{:?}", recall.status).to_lowercase();
@@ -156,8 +156,8 @@ pub(super) fn payment(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup
     });
     let facts = [
         ("Reason", payment.reason.as_ref().map(|reason| format!("{} {}", reason.code, reason.text))),
-        ("Payer", Some(party(&terms.debtor))),
-        ("Payee", Some(party(&terms.creditor))),
+        ("Payer", Some(format_party(&terms.debtor))),
+        ("Payee", Some(format_party(&terms.creditor))),
         ("Message to the payee", terms.remittance.clone()),
         ("Reference", terms.reference.clone()),
         ("Loan", payment.loan.map(|loan| loan.to_string())),
@@ -173,9 +173,9 @@ pub(super) fn payment(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup
         ("Statement", payment.statement.clone()),
     ];
     html! {
-        @if let Some(problem) = engine.problem(payment.id) { p role="alert" { "The next step keeps failing: " (problem) } }
+        @if let Some(problem) = engine.step_failure_reason(payment.id) { p role="alert" { "The next step keeps failing: " (problem) } }
         dl {
-            dt { "Status" } dd { (status(payment)) }
+            dt { "Status" } dd { (render_status_badge(payment)) }
             @for (label, value) in &facts { @if let Some(value) = value { dt { (label) } dd { (value) } } }
             @for (label, id) in [("Return of", follow_up.original), ("Returned by", follow_up.returned_by)] {
                 @if let Some(id) = id { dt { (label) } dd { (payment_link(&id.to_string())) } }
@@ -186,7 +186,7 @@ pub(super) fn payment(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup
             tr { th { "Time (UTC)" } th { "Event" } th { "Evidence" } }
             @for line in &payment.history {
                 tr {
-                    td { time { (timestamp(line.at_ms).strftime("%Y-%m-%d %H:%M:%S%.3f")) } }
+                    td { time { (timestamp_from_ms(line.at_ms).strftime("%Y-%m-%d %H:%M:%S%.3f")) } }
                     td { (line.text) }
                     td {
                         @if let Some(hash) = &line.message { (message_link(hash)) }

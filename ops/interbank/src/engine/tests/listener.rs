@@ -1,6 +1,6 @@
 //! Tests of the API and the pages, without a socket.
 
-use super::bank::{ANN, LUC_IBAN, SchemeBank, iban};
+use super::bank::{ANN_ACCOUNT, LUC_IBAN, SchemeBank, test_bank_iban};
 use crate::api::{ActiveServices, InterbankApi};
 use crate::config::{ApiRole, ApiUser};
 use crate::ids;
@@ -11,10 +11,10 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-fn listener(bank: &SchemeBank) -> InterbankApi {
+fn test_api(bank: &SchemeBank) -> InterbankApi {
     let user = |(name, role): (&str, ApiRole)| ApiUser {
         name: name.to_owned(),
-        token_sha256: ids::hash(format!("{name}-token").as_bytes()),
+        token_sha256: ids::sha256_hex(format!("{name}-token").as_bytes()),
         roles: vec![role],
     };
     let users =
@@ -25,15 +25,15 @@ fn listener(bank: &SchemeBank) -> InterbankApi {
     }
 }
 
-fn basic(name: &str, token: &str) -> String {
+fn basic_auth_header(name: &str, token: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{name}:{token}")))
 }
 
 /// Sends a `POST` if there is a body, and otherwise a `GET`.
-async fn call(api: &InterbankApi, path: &str, authorization: &str, body: &str) -> (u16, String) {
+async fn send_request(api: &InterbankApi, path: &str, authorization: &str, body: &str) -> (u16, String) {
     let request = Request::builder().method(if body.is_empty() { "GET" } else { "POST" }).uri(path);
     let request = request.header("authorization", authorization).body(Body::from(body.to_owned())).unwrap();
-    let (parts, body) = api.respond(request).await.into_parts();
+    let (parts, body) = api.handle_request(request).await.into_parts();
     (
         parts.status.as_u16(),
         String::from_utf8(axum::body::to_bytes(body, usize::MAX).await.unwrap().into()).unwrap(),
@@ -43,13 +43,13 @@ async fn call(api: &InterbankApi, path: &str, authorization: &str, body: &str) -
 #[tokio::test]
 async fn only_a_user_with_the_role_moves_money() {
     let bank = SchemeBank::new("", None).await;
-    let (api, ann) = (listener(&bank), basic("ann", "ann-token"));
-    let order = json!({"id": "a/b c", "amount": "1.00", "debtor": {"name": "Ann", "account": iban(ANN)},
+    let (api, ann) = (test_api(&bank), basic_auth_header("ann", "ann-token"));
+    let order = json!({"id": "a/b c", "amount": "1.00", "debtor": {"name": "Ann", "account": test_bank_iban(ANN_ACCOUNT)},
         "creditor": {"name": "<b>Luc", "account": LUC_IBAN, "bank": "PSSTFRPP"}})
     .to_string();
     let form = format!(
         "id=f&amount=2.00&debtor_name=Ann&debtor_account={}&creditor_name=Luc+M&creditor_account={LUC_IBAN}&creditor_bank=PSSTFRPP",
-        iban(ANN)
+        test_bank_iban(ANN_ACCOUNT)
     );
     for (path, authorization, body, status) in [
         ("/v1/payments", "", &*order, 401),
@@ -60,32 +60,37 @@ async fn only_a_user_with_the_role_moves_money() {
         ("/v1/payments", "Bearer pos-token", "", 403),
         ("/v1/screening/lists", "Bearer ann-token", "", 403),
         ("/", "", "", 401),
-        ("/new", &basic("vic", "ann-token"), &form, 401),
-        ("/new", &basic("vic", "vic-token"), &form, 403),
+        ("/new", &basic_auth_header("vic", "ann-token"), &form, 401),
+        ("/new", &basic_auth_header("vic", "vic-token"), &form, 403),
         ("/new", &ann, &form, 403),
     ] {
-        assert_eq!(call(&api, path, authorization, body).await.0, status, "{path} with '{authorization}'");
+        assert_eq!(
+            send_request(&api, path, authorization, body).await.0,
+            status,
+            "{path} with '{authorization}'"
+        );
     }
-    assert_eq!(bank.balance(ANN), (100_000, 0));
+    assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_000, 0));
 
-    assert_eq!(call(&api, "/v1/payments", "Bearer ann-token", &order).await.0, 200);
-    let (_, page) = call(&api, "/new", &ann, "").await;
+    assert_eq!(send_request(&api, "/v1/payments", "Bearer ann-token", &order).await.0, 200);
+    let (_, page) = send_request(&api, "/new", &ann, "").await;
     let key = &page.split_once("name=\"key\" value=\"").unwrap().1[..64];
     for _click in 0..2 {
-        assert_eq!(call(&api, "/new", &ann, &format!("{form}&key={key}")).await.0, 303);
+        assert_eq!(send_request(&api, "/new", &ann, &format!("{form}&key={key}")).await.0, 303);
     }
-    assert_eq!(bank.balance(ANN), (100_000, 300));
-    let (_, page) = call(&api, "/payments/a%2Fb%20c", &basic("vic", "vic-token"), "").await;
+    assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_000, 300));
+    let (_, page) =
+        send_request(&api, "/payments/a%2Fb%20c", &basic_auth_header("vic", "vic-token"), "").await;
     for text in ["Ordered by ann", "Reserve the amount: done", "Sent to the clearing house", "&lt;b&gt;Luc"] {
         assert!(page.contains(text), "{text} is not in {page}");
     }
-    assert!(call(&api, "/metrics", "", "").await.1.contains("\nfen_interbank_open 2\n"));
+    assert!(send_request(&api, "/metrics", "", "").await.1.contains("\nfen_interbank_open 2\n"));
 }
 
 #[tokio::test]
 async fn file_is_paid_once() {
     let bank = SchemeBank::new("", None).await;
-    let api = listener(&bank);
+    let api = test_api(&bank);
     let item = |amount: &str, agent: &str| {
         format!(
             "<CdtTrfTxInf><PmtId><EndToEndId>E{amount}</EndToEndId></PmtId><Amt><InstdAmt Ccy=\"EUR\">{amount}</InstdAmt></Amt>\
@@ -98,13 +103,14 @@ async fn file_is_paid_once() {
          <PmtInf><PmtInfId>B</PmtInfId><PmtMtd>TRF</PmtMtd><ReqdExctnDt><Dt>2020-01-02</Dt></ReqdExctnDt><Dbtr><Nm>Ann</Nm></Dbtr>\
          <DbtrAcct><Id><IBAN>{}</IBAN></Id></DbtrAcct><DbtrAgt><FinInstnId><BICFI>COBADEFF</BICFI></FinInstnId></DbtrAgt>\
          {}{}</PmtInf></CstmrCdtTrfInitn></Document>",
-        iban(ANN),
+        test_bank_iban(ANN_ACCOUNT),
         item("12.50", "<CdtrAgt><FinInstnId><BICFI>PSSTFRPP</BICFI></FinInstnId></CdtrAgt>"),
         item("7.00", "")
     );
     for _submission in 0..2 {
         let result: Value =
-            serde_json::from_str(&call(&api, "/v1/files", "Bearer ann-token", &file).await.1).unwrap();
+            serde_json::from_str(&send_request(&api, "/v1/files", "Bearer ann-token", &file).await.1)
+                .unwrap();
         assert_eq!(result["payments"][0]["status"], "sent", "{result}");
         assert_eq!(result["payments"][1]["error"]["code"], "invalid_request", "the item names no bank");
     }
@@ -112,10 +118,10 @@ async fn file_is_paid_once() {
         [("7.00", "8.00", 409), ("<Dt>2020", "<Dt>2120", 422), (">2</Nb", ">3</Nb", 422)]
     {
         assert_eq!(
-            call(&api, "/v1/files", "Bearer ann-token", &file.replace(from, to)).await.0,
+            send_request(&api, "/v1/files", "Bearer ann-token", &file.replace(from, to)).await.0,
             status,
             "{to}"
         );
     }
-    assert_eq!(bank.balance(ANN), (100_000, 1_250));
+    assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_000, 1_250));
 }

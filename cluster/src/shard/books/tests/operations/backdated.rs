@@ -22,29 +22,29 @@ const BACKDATED_CASES: &[(CustomerAction, &str, &str)] = &[
     (CustomerAction::SettleLoan, "created", "the loan existed"),
 ];
 
-fn backdated(operation: CustomerAction) -> String {
+fn backdated_request(operation: CustomerAction) -> String {
     request_for(operation).replacen('{', r#"{"effective_on":"2025-12-20","#, 1)
 }
 
 #[test]
 fn backdated_events_are_validated_in_date_order() {
     for (operation, expected_status, reason) in BACKDATED_CASES {
-        for layout in [Topology::OneBook, Topology::TwoShards] {
-            let mut fixture = Fixture::new(layout, true);
+        for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
+            let mut fixture = OperationFixture::new(layout, true);
             fixture.set_up(*operation);
             let (case, ledger) =
                 (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.net_balances());
-            assert_eq!(fixture.send(&backdated(*operation)), *expected_status, "{case}");
-            fixture.check(&case);
-            if *expected_status == "created" && fixture.reverse(*operation, &case) {
+            assert_eq!(fixture.send(&backdated_request(*operation)), *expected_status, "{case}");
+            fixture.assert_consistent(&case);
+            if *expected_status == "created" && fixture.reverse_operation(*operation, &case) {
                 assert_eq!(fixture.net_balances(), ledger, "{case}, reversed");
             }
             // A closed month rejects every kind of event.
-            fixture = Fixture::new(layout, true);
+            fixture = OperationFixture::new(layout, true);
             fixture.set_up(*operation);
             assert!(fixture.establish_condition(MonthClosed, *operation));
             let ledger = fixture.net_balances();
-            assert_eq!(fixture.send(&backdated(*operation)), "period_is_closed", "{case}");
+            assert_eq!(fixture.send(&backdated_request(*operation)), "period_is_closed", "{case}");
             assert_eq!(fixture.net_balances(), ledger, "{case}");
         }
     }
@@ -56,12 +56,12 @@ fn late_reversal_restores_all_balances() {
     let operations = ACTIONS
         .iter()
         .filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
-    for (operation, layout) in operations
-        .flat_map(|operation| [Topology::OneBook, Topology::TwoShards].map(|layout| (*operation, layout)))
-    {
+    for (operation, layout) in operations.flat_map(|operation| {
+        [ShardTopology::OneBook, ShardTopology::TwoShards].map(|layout| (*operation, layout))
+    }) {
         let case = format!("{operation:?}, {layout:?}");
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
-            let mut fixture = Fixture::new(layout, true);
+            let mut fixture = OperationFixture::new(layout, true);
             fixture.set_up(operation);
             if is_executed {
                 assert_eq!(fixture.execute(operation), "created", "{case}");
@@ -69,22 +69,22 @@ fn late_reversal_restores_all_balances() {
             fixture.close_through("2026-02-10");
             fixture
         });
-        assert!(fixture.reverse(operation, &case));
+        assert!(fixture.reverse_operation(operation, &case));
         assert_eq!(fixture.net_balances(), control.net_balances(), "{case}");
         for fixture in [&mut fixture, &mut control] {
             fixture.close_through("2026-03-31");
         }
         assert_eq!(fixture.net_balances(), control.net_balances(), "{case}, after further day-ends");
-        fixture.check(&case);
+        fixture.assert_consistent(&case);
     }
 }
 
 /// A sale below face value: by the time it is reversed, the bank has earned part of the discount.
 #[test]
 fn reversing_a_sale_refunds_its_discount() {
-    for layout in [Topology::OneBook, Topology::TwoShards] {
+    for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
-            let mut fixture = Fixture::new(layout, true);
+            let mut fixture = OperationFixture::new(layout, true);
             fixture.set_up(CustomerAction::SellPart);
             if is_executed {
                 fixture.send_ok(

@@ -1,23 +1,23 @@
 //! Bank-initiated postings behave as they do within one book when the counterparty is a customer on another
 //! shard.
 
-use super::fixture::Fixture;
+use super::fixture::OperationFixture;
 use super::*;
 use fen_book::reversal::reversal_id;
 
 /// Closes all days through `day` and settles the cross-shard payments that are due.
-fn close_days_through(fixture: &mut Fixture, day: &str) {
+fn close_days_through(fixture: &mut OperationFixture, day: &str) {
     fixture.close_through(day);
     assert_eq!(fixture.pay_for_parts(), None);
     // A chunk ends with the day on which it orders payments.
     fixture.close_through(day);
 }
 
-fn for_each_layout(scenario: fn(Fixture)) {
+fn for_each_layout(scenario: fn(OperationFixture)) {
     for (layout, moves) in
-        [(Topology::OneBook, false), (Topology::TwoShards, false), (Topology::TwoShards, true)]
+        [(ShardTopology::OneBook, false), (ShardTopology::TwoShards, false), (ShardTopology::TwoShards, true)]
     {
-        scenario(Fixture::new(layout, moves));
+        scenario(OperationFixture::new(layout, moves));
     }
 }
 
@@ -29,20 +29,23 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
                 "dormant_after_months":1,"charges":{"payment":"0.20"}}"#,
         );
         fixture.send_ok(r#"{"op":"open_deposit","account_id":"SHOP","product_id":301}"#);
-        let before = fixture.observe().shop;
-        let paid = pay(1, fixture.anna, fixture.shop, 100);
-        assert_eq!(fixture.bank.pay(paid), Status::Created);
+        let before = fixture.observe_state().shop;
+        let paid = sample_transfer(1, fixture.anna, fixture.shop, 100);
+        assert_eq!(fixture.bank.submit_transfer(paid), Status::Created);
         fixture.send_ok(
             r#"{"op":"confirm_receivable","id":5,"debtor_account_id":"SHOP","supplier_account_id":"ANNA","amount":"70",
                 "due_on":"2026-01-25"}"#,
         );
         close_days_through(&mut fixture, "2026-02-10");
-        let reversal = pay(reversal_id(paid.id).get(), fixture.shop, fixture.anna, 100);
-        assert_eq!(fixture.bank.pay(Transfer { user_data_128: 1, ..reversal }), Status::Created);
+        let reversal = sample_transfer(reversal_id(paid.id).get(), fixture.shop, fixture.anna, 100);
+        assert_eq!(fixture.bank.submit_transfer(Transfer { user_data_128: 1, ..reversal }), Status::Created);
         close_days_through(&mut fixture, "2026-03-05");
-        assert_eq!(fixture.observe().shop, before - 70, "neither counts as a payment by the shop");
+        assert_eq!(fixture.observe_state().shop, before - 70, "neither counts as a payment by the shop");
         // The shop was paid on 21 January, and only the bank has posted to its account since.
-        assert_eq!(fixture.bank.pay(pay(9, fixture.shop, BANK, 1)), Status::DebitAccountIsDormant);
+        assert_eq!(
+            fixture.bank.submit_transfer(sample_transfer(9, fixture.shop, BANK_ACCOUNT, 1)),
+            Status::DebitAccountIsDormant
+        );
     });
 }
 
@@ -54,12 +57,12 @@ fn only_a_void_reopens_an_account_closed_by_a_reservation() {
             (10, TransferFlags::CLOSING_CREDIT, Status::CreditAccountAlreadyClosed),
             (20, TransferFlags::CLOSING_DEBIT, Status::DebitAccountAlreadyClosed),
         ] {
-            let closing = reserve(0, pay(id, anna, shop, 0));
+            let closing = into_pending_transfer(0, sample_transfer(id, anna, shop, 0));
             let closing = Transfer { flags: closing.flags.with(flag), ..closing };
-            assert_eq!(fixture.bank.pay(closing), Status::Created);
-            assert_eq!(fixture.bank.pay(post_or_void(id + 1, id, Some(0))), status);
-            assert_eq!(fixture.bank.pay(post_or_void(id + 2, id, None)), Status::Created);
-            assert_eq!(fixture.bank.pay(pay(id + 3, anna, shop, 1)), Status::Created);
+            assert_eq!(fixture.bank.submit_transfer(closing), Status::Created);
+            assert_eq!(fixture.bank.submit_transfer(post_or_void(id + 1, id, Some(0))), status);
+            assert_eq!(fixture.bank.submit_transfer(post_or_void(id + 2, id, None)), Status::Created);
+            assert_eq!(fixture.bank.submit_transfer(sample_transfer(id + 3, anna, shop, 1)), Status::Created);
         }
     });
 }

@@ -14,8 +14,8 @@ pub(super) const OPERATION_AMOUNT: u128 = 100;
 pub(super) const EXCHANGE_DOLLAR_AMOUNT: u128 = 15;
 /// The bank's dollar account.
 const DOLLAR_POSITION: AccountId = AccountId::new((u64::MAX as u128) << 64 | 3);
-const USD: LedgerCode = LedgerCode::new(840);
-const DAY: &str = "2026-01-20";
+const USD_LEDGER: LedgerCode = LedgerCode::new(840);
+const LAST_CLOSED_DAY: &str = "2026-01-20";
 
 /// The ids of the prerequisite and of the operation under test. Circumstances use the ids that follow the
 /// former.
@@ -24,7 +24,7 @@ pub(super) const TESTED_OPERATION_ID: u128 = 2_000;
 
 /// The observable state after an operation.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(super) struct Observation {
+pub(super) struct ObservedState {
     pub(super) anna: i128,
     pub(super) second: i128,
     pub(super) shop: i128,
@@ -41,7 +41,7 @@ pub(super) struct Observation {
     pub(super) parts: i128,
 }
 
-impl std::ops::Add for Observation {
+impl std::ops::Add for ObservedState {
     type Output = Self;
 
     fn add(self, other: Self) -> Self {
@@ -59,31 +59,33 @@ impl std::ops::Add for Observation {
     }
 }
 
-pub(super) struct Fixture {
-    pub(super) bank: Bank,
+pub(super) struct OperationFixture {
+    pub(super) bank: TestBank,
     pub(super) anna: AccountId,
     pub(super) second: AccountId,
     pub(super) shop: AccountId,
     mill: AccountId,
 }
 
-impl Fixture {
+impl OperationFixture {
     /// Creates the bank. `moves` selects whether Anna or the other customers move to the second shard.
-    pub(super) fn new(layout: Topology, moves: bool) -> Self {
-        let mut bank = Bank::new();
+    pub(super) fn new(layout: ShardTopology, moves: bool) -> Self {
+        let mut bank = TestBank::new();
         bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
-        let customers_moving =
-            |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving_slots().holds(*id) == moves);
+        let customers_moving = |moves: bool| {
+            (0..CUSTOMER_COUNT).map(customer_account_id).filter(move |id| moving_slots().holds(*id) == moves)
+        };
         let (anna, mut others) = (customers_moving(moves).next().unwrap(), customers_moving(!moves));
         let second = AccountId::new(anna.get() + 1);
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-        let account = Account { id: second, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
-        let dollars = Account { id: AccountId::new(anna.get() + 9), ledger: USD, ..account };
+        let account =
+            Account { id: second, ledger: CNY_LEDGER, code: Code::new(1), flags, ..Account::default() };
+        let dollars = Account { id: AccountId::new(anna.get() + 9), ledger: USD_LEDGER, ..account };
         let position = Account { id: DOLLAR_POSITION, flags: AccountFlags::NONE, ..dollars };
         bank.apply(0, book_kind::CREATE_ACCOUNTS, [account, dollars, position].as_bytes());
         let mut fixture =
             Self { bank, anna, second, shop: others.next().unwrap(), mill: others.next().unwrap() };
-        fixture.close_through(DAY);
+        fixture.close_through(LAST_CLOSED_DAY);
         fixture.send_ok(
             r#"{"op":"put_deposit_product","id":300,"ledger":156,"annual_rate":"0","posting":{"every":"year"},
                 "dormant_after_months":1}"#,
@@ -91,14 +93,14 @@ impl Fixture {
         fixture.send_ok(r#"{"op":"open_deposit","account_id":"ANNA","product_id":300}"#);
         fixture.set_record("");
         fixture.send_ok(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1000000"}"#);
-        if layout == Topology::TwoShards {
+        if layout == ShardTopology::TwoShards {
             fixture.bank.split_shard(|_| ());
         }
         fixture
     }
 
     pub(super) fn close_through(&mut self, day: &str) {
-        self.bank.loans(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
+        self.bank.apply_loan_command(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
     }
 
     fn dollar_account(&self) -> AccountId {
@@ -108,7 +110,7 @@ impl Fixture {
     /// Returns the net balance of every account across all shards, omitting zero balances.
     pub(super) fn net_balances(&self) -> BTreeMap<AccountId, i128> {
         let mut ledger = BTreeMap::new();
-        for account in self.bank.shards.iter().flat_map(ShardLedger::accounts) {
+        for account in self.bank.shards.iter().flat_map(ShardLedger::served_accounts) {
             let sum = |amount: Amount| i128::try_from(amount.get()).unwrap();
             *ledger.entry(account.id).or_default() +=
                 sum(account.credits_posted) - sum(account.debits_posted);
@@ -127,7 +129,7 @@ impl Fixture {
             ("THIRD", AccountId::new(self.anna.get() + 2)),
             ("SHOP", self.shop),
             ("MILL", self.mill),
-            ("BANK", BANK),
+            ("BANK", BANK_ACCOUNT),
             ("POOL", NO_OVERDRAFT_BANK_ACCOUNT),
         ];
         let line = line.replace("HASH", &"0f".repeat(32));
@@ -142,7 +144,9 @@ impl Fixture {
         let home = self.bank.home_shard_index(self.anna);
         let all_shards = 0..self.bank.shards.len();
         match self.parse(line) {
-            ExecCommand::CreateTransfers(events) if events.len() == 1 => self.bank.pay(events[0]).name(),
+            ExecCommand::CreateTransfers(events) if events.len() == 1 => {
+                self.bank.submit_transfer(events[0]).name()
+            }
             ExecCommand::CreateTransfers(events) => {
                 let response = self.bank.apply(home, book_kind::CREATE_TRANSFERS, events.as_bytes());
                 let results = records::unpack_results(&response).unwrap();
@@ -247,17 +251,17 @@ impl Fixture {
         let mut rejected = None;
         for shard in 0..self.bank.shards.len() {
             for payment in self.bank.shards[shard].shard().book().receivable_payments(10) {
-                let status = self.bank.pay(steps::mark_ledger_initiated(&payment));
+                let status = self.bank.submit_transfer(steps::mark_ledger_initiated(&payment));
                 let is_paid = status == Status::Created;
                 rejected = (!is_paid).then(|| status.name());
-                assert_eq!(self.settle(&payment, is_paid), "created");
+                assert_eq!(self.settle_receivable_payment(&payment, is_paid), "created");
             }
         }
         rejected
     }
 
     /// Reports the outcome of a payment for a part to the shard that stores the receivable.
-    pub(super) fn settle(&mut self, payment: &Transfer, is_paid: bool) -> &'static str {
+    pub(super) fn settle_receivable_payment(&mut self, payment: &Transfer, is_paid: bool) -> &'static str {
         let operation = ReceivableAction::Settle { id: payment.id.get(), is_paid };
         let command = ReceivableOrder { receivable_id: payment.user_data_128, act: operation };
         let command = AgreementOrder {
@@ -299,17 +303,17 @@ impl Fixture {
 
     /// Returns the observable state in yuan. Limits in another currency would count the payments in that
     /// currency instead.
-    pub(super) fn observe_in_yuan(&mut self, circumstance: CustomerCondition) -> Observation {
+    pub(super) fn observe_in_yuan(&mut self, circumstance: CustomerCondition) -> ObservedState {
         if circumstance != CustomerCondition::LimitsInDollars {
-            return self.observe();
+            return self.observe_state();
         }
         self.set_record("");
-        let observation = self.observe();
+        let observation = self.observe_state();
         self.establish_condition(circumstance, CustomerAction::Pay);
         observation
     }
 
-    pub(super) fn observe(&self) -> Observation {
+    pub(super) fn observe_state(&self) -> ObservedState {
         let sum =
             |account| self.bank.sum_balances_across_shards(account).map(|sum| i128::try_from(sum).unwrap());
         let net = |account| {
@@ -322,11 +326,11 @@ impl Fixture {
         let claims = self.bank.shards.iter().flat_map(|books| books.shard().book().receivables_of(self.anna));
         let parts = claims.flat_map(|claim| claim.holdings);
         let annas_parts = parts.filter(|part| part.account_id == self.anna && !part.is_under_way);
-        Observation {
+        ObservedState {
             anna: net(self.anna),
             second: net(self.second),
             shop: net(self.shop),
-            bank: net(BANK),
+            bank: net(BANK_ACCOUNT),
             dollars: net(self.dollar_account()),
             reserved: sum(self.anna)[0],
             used: signed(record.unwrap().spent_on(Day::parse("2026-12-31").unwrap()).1),
@@ -345,16 +349,16 @@ impl Fixture {
         if needs_loan_product || operation == CustomerAction::RepayAhead {
             self.send_ok(&product);
         }
-        for line in requests::prerequisites(operation) {
+        for line in requests::prerequisite_requests(operation) {
             self.send_ok(&line);
         }
     }
 
     /// Withdraws all of Anna's unreserved funds.
-    fn withdraw_all(&mut self) {
+    fn withdraw_unreserved_funds(&mut self) {
         let [pending, debits, _, credits] = self.bank.sum_balances_across_shards(self.anna);
-        let all = pay(PREREQUISITE_ID + 1, self.anna, BANK, credits - debits - pending);
-        assert_eq!(self.bank.pay(all), Status::Created);
+        let all = sample_transfer(PREREQUISITE_ID + 1, self.anna, BANK_ACCOUNT, credits - debits - pending);
+        assert_eq!(self.bank.submit_transfer(all), Status::Created);
     }
 
     fn allow_overdraft(&mut self) {
@@ -373,24 +377,32 @@ impl Fixture {
             CustomerCondition::DaysClosedAtOnce => self.close_through("2026-02-15"),
             MonthClosed => self.send_ok(r#"{"op":"close_period","through":"2025-12-31"}"#),
             AccountClosed => {
-                let closes = pay(PREREQUISITE_ID + 2, self.anna, BANK, 0);
+                let closes = sample_transfer(PREREQUISITE_ID + 2, self.anna, BANK_ACCOUNT, 0);
                 let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
-                assert_eq!(self.bank.pay(Transfer { flags, ..closes }), Status::Created);
+                assert_eq!(self.bank.submit_transfer(Transfer { flags, ..closes }), Status::Created);
             }
             CustomerClosed => return self.close_anna(operation),
             Dormant => self.close_through("2026-03-31"),
             Blocked => self.set_record(r#","state":"blocked""#),
             Deceased => self.set_record(r#","state":"deceased""#),
             Held => self.send_ok(r#"{"op":"hold","account_id":"ANNA","reference":5}"#),
-            Empty => self.withdraw_all(),
+            Empty => self.withdraw_unreserved_funds(),
             CustomerCondition::Overdrawn => {
                 self.allow_overdraft();
-                self.withdraw_all();
-                assert_eq!(self.bank.pay(pay(PREREQUISITE_ID + 3, self.anna, BANK, 50)), Status::Created);
+                self.withdraw_unreserved_funds();
+                assert_eq!(
+                    self.bank.submit_transfer(sample_transfer(
+                        PREREQUISITE_ID + 3,
+                        self.anna,
+                        BANK_ACCOUNT,
+                        50
+                    )),
+                    Status::Created
+                );
             }
             AtOwedMax => {
                 self.allow_overdraft();
-                self.withdraw_all();
+                self.withdraw_unreserved_funds();
                 self.set_record(r#","owed_max":"1""#);
             }
             CustomerCondition::LimitsInDollars => {
@@ -410,7 +422,7 @@ impl Fixture {
         const CLOSE_CUSTOMER_REQUEST: &str =
             r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
         assert!(self.send(CLOSE_CUSTOMER_REQUEST).starts_with("customer_has_a_"), "Anna still has a balance");
-        self.withdraw_all();
+        self.withdraw_unreserved_funds();
         let obstacle = match operation {
             CustomerAction::Post
             | CustomerAction::PostChain
@@ -421,7 +433,7 @@ impl Fixture {
             | CustomerAction::SellPart
             | CustomerAction::TakeBackSale
             | CustomerAction::PassPart => Some("customer_has_a_receivable"),
-            _ if requests::prerequisites(operation).iter().any(|line| line.contains("disburse"))
+            _ if requests::prerequisite_requests(operation).iter().any(|line| line.contains("disburse"))
                 && operation != CustomerAction::Recover =>
             {
                 Some("customer_has_a_loan")
@@ -453,14 +465,14 @@ impl Fixture {
     }
 
     /// Reverses an operation. Returns `false` if it has no reversal.
-    pub(super) fn reverse(&mut self, operation: CustomerAction, case: &str) -> bool {
+    pub(super) fn reverse_operation(&mut self, operation: CustomerAction, case: &str) -> bool {
         let Some(reversal) = requests::reversal_request(operation) else { return false };
         assert_eq!(self.send(&reversal), "created", "{case}, reversed");
         true
     }
 
     /// Asserts that every shard passes its audit and that its views are consistent.
-    pub(super) fn check(&self, case: &str) {
+    pub(super) fn assert_consistent(&self, case: &str) {
         for books in &self.bank.shards {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new(), "{case}");
             history_views::check_history_views(books, &[self.anna, self.second, self.shop, self.mill], case);

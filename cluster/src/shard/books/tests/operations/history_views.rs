@@ -28,23 +28,23 @@ impl Past for ShardHistory<'_> {
     }
 }
 
-fn date(day: &str) -> BusinessDate {
+fn parse_business_date(day: &str) -> BusinessDate {
     BusinessDate::new(Day::parse(day).unwrap().number())
 }
 
 /// Returns credits minus debits.
-fn net(account: &Account) -> i128 {
-    signed(account.credits_posted) - signed(account.debits_posted)
+fn net_balance(account: &Account) -> i128 {
+    to_signed_amount(account.credits_posted) - to_signed_amount(account.debits_posted)
 }
 
-fn signed(amount: Amount) -> i128 {
+fn to_signed_amount(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap()
 }
 
 /// Returns the amount that a record moves, or zero.
 fn moved_amount(record: &Transfer) -> i128 {
     match RecordKind::of(record) {
-        RecordKind::Posted | RecordKind::PostPending => signed(record.amount),
+        RecordKind::Posted | RecordKind::PostPending => to_signed_amount(record.amount),
         RecordKind::Pending | RecordKind::VoidPending | RecordKind::Expired => 0,
     }
 }
@@ -57,14 +57,15 @@ pub(super) fn check_history_views(books: &ShardLedger, customers: &[AccountId], 
     for account in accounts(book) {
         assert_eq!(
             feed_totals.get(&account.id).copied().unwrap_or(0),
-            net(&account),
+            net_balance(&account),
             "{cell}: change feed of {}",
             account.id
         );
     }
     for id in customers.iter().filter(|id| book.accounts().serves(**id)) {
         let Some(account) = book.account(*id) else { continue };
-        let [first, before, after, last] = ["1970-01-01", "2025-12-31", "2026-01-01", "2090-01-01"].map(date);
+        let [first, before, after, last] =
+            ["1970-01-01", "2025-12-31", "2026-01-01", "2090-01-01"].map(parse_business_date);
         for is_by_value in [false, true] {
             let period = |first, last| {
                 if is_by_value { Period::Valued { first, last } } else { Period::Booked { first, last } }
@@ -73,7 +74,7 @@ pub(super) fn check_history_views(books: &ShardLedger, customers: &[AccountId], 
                 format!("{cell}: the statement of {id} by {}", if is_by_value { "value" } else { "booking" });
             let earlier = period_balances(books, *id, period(first, before), &label);
             let later = period_balances(books, *id, period(after, last), &label);
-            assert_eq!((earlier.0, earlier.1, later.1), (0, later.0, net(&account)), "{label}");
+            assert_eq!((earlier.0, earlier.1, later.1), (0, later.0, net_balance(&account)), "{label}");
         }
     }
 }
@@ -86,7 +87,7 @@ fn period_balances(books: &ShardLedger, account_id: AccountId, period: Period, l
     let found = statement(&ShardHistory(books), &request).unwrap().unwrap();
     let [opening, closing] = [found.opening, found.closing]
         .map(|balances| balances.unwrap())
-        .map(|balances| signed(balances.credits_posted) - signed(balances.debits_posted));
+        .map(|balances| to_signed_amount(balances.credits_posted) - to_signed_amount(balances.debits_posted));
     let entry = |line: &fen_ledger::StatementLine| {
         let is_debit = line.transfer.debit_account_id == account_id;
         if is_debit { -moved_amount(&line.transfer) } else { moved_amount(&line.transfer) }
@@ -115,9 +116,9 @@ fn feed_movements(books: &ShardLedger) -> BTreeMap<AccountId, i128> {
         let amount = moved_amount(&line.record);
         *sums.entry(line.record.debit_account_id).or_default() -= amount;
         *sums.entry(line.record.credit_account_id).or_default() += amount;
-        booked_total += if line.booked_on <= date("2026-01-20") { amount } else { 0 };
+        booked_total += if line.booked_on <= parse_business_date("2026-01-20") { amount } else { 0 };
     }
-    let balance = trial_balance_as_of(&history, date("2026-01-20")).unwrap();
+    let balance = trial_balance_as_of(&history, parse_business_date("2026-01-20")).unwrap();
     let debits = balance.iter().map(|line| i128::try_from(line.debits.get().unwrap()).unwrap());
     assert_eq!(debits.sum::<i128>(), booked_total, "the trial balance of a closed day");
     sums

@@ -102,10 +102,15 @@ fn of_loan_event(operation: &LoanAction) -> &'static [CustomerAction] {
 }
 
 /// Returns the requests that set up an operation's prerequisites, in execution order.
-pub(super) fn prerequisites(operation: CustomerAction) -> Vec<String> {
-    let paid = || pay(PREREQUISITE_ID, "ANNA", "SHOP", "");
+pub(super) fn prerequisite_requests(operation: CustomerAction) -> Vec<String> {
+    let paid = || payment_request(PREREQUISITE_ID, "ANNA", "SHOP", "");
     let reserved = |seconds: u32| {
-        pay(PREREQUISITE_ID, "ANNA", "SHOP", &format!(r#","flags":["pending"],"timeout":{seconds}"#))
+        payment_request(
+            PREREQUISITE_ID,
+            "ANNA",
+            "SHOP",
+            &format!(r#","flags":["pending"],"timeout":{seconds}"#),
+        )
     };
     let annas_claim = || confirm_receivable_request(70, "MILL", "ANNA");
     let shops_claim = || confirm_receivable_request(71, "MILL", "SHOP");
@@ -116,9 +121,13 @@ pub(super) fn prerequisites(operation: CustomerAction) -> Vec<String> {
         CustomerAction::Lapse => vec![reserved(50)],
         CustomerAction::TakeBackPayment | CustomerAction::ValueTransfer => vec![paid()],
         CustomerAction::BuyPart => vec![shops_claim()],
-        CustomerAction::TakeBackPurchase => vec![shops_claim(), sale(PREREQUISITE_ID, 71, "SHOP", "ANNA")],
+        CustomerAction::TakeBackPurchase => {
+            vec![shops_claim(), receivable_sale_request(PREREQUISITE_ID, 71, "SHOP", "ANNA")]
+        }
         CustomerAction::SellPart | CustomerAction::PassPart => vec![annas_claim()],
-        CustomerAction::TakeBackSale => vec![annas_claim(), sale(PREREQUISITE_ID, 70, "ANNA", "BANK")],
+        CustomerAction::TakeBackSale => {
+            vec![annas_claim(), receivable_sale_request(PREREQUISITE_ID, 70, "ANNA", "BANK")]
+        }
         CustomerAction::Repay
         | CustomerAction::RepayLate
         | CustomerAction::Prepay
@@ -128,17 +137,21 @@ pub(super) fn prerequisites(operation: CustomerAction) -> Vec<String> {
         | CustomerAction::WriteOff
         | CustomerAction::WaiveDebt
         | CustomerAction::SettleLoan
-        | CustomerAction::SellLoan => vec![disbursement()],
+        | CustomerAction::SellLoan => vec![disbursement_request()],
         CustomerAction::RepayAhead => {
-            vec![disbursement().replacen('{', r#"{"first_due_on":"2027-01-05","#, 1)]
+            vec![disbursement_request().replacen('{', r#"{"first_due_on":"2027-01-05","#, 1)]
         }
-        CustomerAction::TakeBackRepayment | CustomerAction::ChargeBack => vec![disbursement(), repaid()],
+        CustomerAction::TakeBackRepayment | CustomerAction::ChargeBack => {
+            vec![disbursement_request(), repaid()]
+        }
         CustomerAction::Refund => {
-            vec![disbursement(), loan_event_request(PREREQUISITE_ID, "repay", r#""amount":"20000""#)]
+            vec![disbursement_request(), loan_event_request(PREREQUISITE_ID, "repay", r#""amount":"20000""#)]
         }
-        CustomerAction::Recover => vec![disbursement(), loan_event_request(PREREQUISITE_ID, "write_off", "")],
+        CustomerAction::Recover => {
+            vec![disbursement_request(), loan_event_request(PREREQUISITE_ID, "write_off", "")]
+        }
         CustomerAction::Waive => vec![
-            disbursement(),
+            disbursement_request(),
             loan_event_request(PREREQUISITE_ID, "charge", r#""kind":"fee","amount":"5""#),
         ],
         CustomerAction::SetSweep => vec![open_second_deposit()],
@@ -179,25 +192,25 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
     let hundred = r#""amount":"100""#;
     let backdated_day = Day::parse("2025-12-20").unwrap().number().cast_unsigned();
     let line = match operation {
-        CustomerAction::Pay => return pay(TESTED_OPERATION_ID, "ANNA", "SHOP", ""),
-        CustomerAction::MoveOwn => return pay(TESTED_OPERATION_ID, "ANNA", "SECOND", ""),
-        CustomerAction::Withdraw => return pay(TESTED_OPERATION_ID, "ANNA", "BANK", ""),
+        CustomerAction::Pay => return payment_request(TESTED_OPERATION_ID, "ANNA", "SHOP", ""),
+        CustomerAction::MoveOwn => return payment_request(TESTED_OPERATION_ID, "ANNA", "SECOND", ""),
+        CustomerAction::Withdraw => return payment_request(TESTED_OPERATION_ID, "ANNA", "BANK", ""),
         CustomerAction::Exchange => {
-            return exchange(
+            return currency_exchange_request(
                 [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1],
                 ["ANNA", "BANK", "DOLLAR_POSITION", "DOLLARS"],
                 ["", ""],
             );
         }
         CustomerAction::Reserve => {
-            return pay(TESTED_OPERATION_ID, "ANNA", "SHOP", r#","flags":["pending"]"#);
+            return payment_request(TESTED_OPERATION_ID, "ANNA", "SHOP", r#","flags":["pending"]"#);
         }
-        CustomerAction::BuyPart => return sale(TESTED_OPERATION_ID, 71, "SHOP", "ANNA"),
-        CustomerAction::PaidByBank => return pay(TESTED_OPERATION_ID, "BANK", "ANNA", ""),
-        CustomerAction::PaidByShop => return pay(TESTED_OPERATION_ID, "SHOP", "ANNA", ""),
-        CustomerAction::SellPart => return sale(TESTED_OPERATION_ID, 70, "ANNA", "BANK"),
+        CustomerAction::BuyPart => return receivable_sale_request(TESTED_OPERATION_ID, 71, "SHOP", "ANNA"),
+        CustomerAction::PaidByBank => return payment_request(TESTED_OPERATION_ID, "BANK", "ANNA", ""),
+        CustomerAction::PaidByShop => return payment_request(TESTED_OPERATION_ID, "SHOP", "ANNA", ""),
+        CustomerAction::SellPart => return receivable_sale_request(TESTED_OPERATION_ID, 70, "ANNA", "BANK"),
         CustomerAction::EnterLate => {
-            return pay(
+            return payment_request(
                 TESTED_OPERATION_ID,
                 "BANK",
                 "POOL",
@@ -206,8 +219,12 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
             .replace(r#""code":1,"#, "");
         }
         CustomerAction::TakeBackPayment => return reverse_payment(PREREQUISITE_ID, "ANNA", "SHOP"),
-        CustomerAction::TakeBackPurchase => return sale(reversal_id_of(PREREQUISITE_ID), 71, "ANNA", "SHOP"),
-        CustomerAction::TakeBackSale => return sale(reversal_id_of(PREREQUISITE_ID), 70, "BANK", "ANNA"),
+        CustomerAction::TakeBackPurchase => {
+            return receivable_sale_request(reversal_id_of(PREREQUISITE_ID), 71, "ANNA", "SHOP");
+        }
+        CustomerAction::TakeBackSale => {
+            return receivable_sale_request(reversal_id_of(PREREQUISITE_ID), 70, "BANK", "ANNA");
+        }
         CustomerAction::TakeBackRepayment => {
             return loan_event_request(TESTED_OPERATION_ID, "reverse", r#""event_id":"1000""#);
         }
@@ -318,7 +335,7 @@ pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
             let references = [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1]
                 .map(|paid| format!(r#","user_data_128":"{paid}""#));
             let parties = ["BANK", "ANNA", "DOLLARS", "DOLLAR_POSITION"];
-            exchange(
+            currency_exchange_request(
                 [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1].map(reversal_id_of),
                 parties,
                 [&references[0], &references[1]],
@@ -327,8 +344,12 @@ pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
         CustomerAction::PaidByBank => reverse_payment(TESTED_OPERATION_ID, "BANK", "ANNA"),
         CustomerAction::PaidByShop => reverse_payment(TESTED_OPERATION_ID, "SHOP", "ANNA"),
         CustomerAction::OpenWithBalance => reverse_payment(TESTED_OPERATION_ID, "BANK", "THIRD"),
-        CustomerAction::BuyPart => sale(reversal_id_of(TESTED_OPERATION_ID), 71, "ANNA", "SHOP"),
-        CustomerAction::SellPart => sale(reversal_id_of(TESTED_OPERATION_ID), 70, "BANK", "ANNA"),
+        CustomerAction::BuyPart => {
+            receivable_sale_request(reversal_id_of(TESTED_OPERATION_ID), 71, "ANNA", "SHOP")
+        }
+        CustomerAction::SellPart => {
+            receivable_sale_request(reversal_id_of(TESTED_OPERATION_ID), 70, "BANK", "ANNA")
+        }
         CustomerAction::Lend | CustomerAction::LendLate => {
             loan_event_request(3_001, "reverse", r#""event_id":"2000""#).replace("\"900\"", "\"901\"")
         }
@@ -350,7 +371,7 @@ fn reversal_id_of(payment: u128) -> u128 {
     reversal_id(TransferId::new(payment)).get()
 }
 
-fn pay(id: u128, from: &str, to: &str, extra_fields: &str) -> String {
+fn payment_request(id: u128, from: &str, to: &str, extra_fields: &str) -> String {
     format!(
         r#"{{"op":"create_transfers","events":[{{"id":"{id}","debit_account_id":"{from}","credit_account_id":"{to}",
             "amount":"{OPERATION_AMOUNT}","ledger":156,"code":1{extra_fields}}}]}}"#
@@ -359,7 +380,11 @@ fn pay(id: u128, from: &str, to: &str, extra_fields: &str) -> String {
 
 /// Builds an atomic exchange: yuan from the first account to the second, and dollars from the third to the
 /// fourth.
-fn exchange(ids: [u128; 2], [payer, payee, from, to]: [&str; 4], extra_fields: [&str; 2]) -> String {
+fn currency_exchange_request(
+    ids: [u128; 2],
+    [payer, payee, from, to]: [&str; 4],
+    extra_fields: [&str; 2],
+) -> String {
     format!(
         r#"{{"op":"create_transfers","events":[
             {{"id":"{}","debit_account_id":"{payer}","credit_account_id":"{payee}","amount":"{OPERATION_AMOUNT}","ledger":156,"code":1,"flags":["linked"]{}}},
@@ -370,7 +395,7 @@ fn exchange(ids: [u128; 2], [payer, payee, from, to]: [&str; 4], extra_fields: [
 
 /// Builds a payment's reversal, as `fen reverse` does.
 fn reverse_payment(payment: u128, from: &str, to: &str) -> String {
-    pay(reversal_id_of(payment), to, from, &format!(r#","user_data_128":"{payment}""#))
+    payment_request(reversal_id_of(payment), to, from, &format!(r#","user_data_128":"{payment}""#))
 }
 
 fn confirm_receivable_request(id: u128, debtor: &str, supplier: &str) -> String {
@@ -381,14 +406,14 @@ fn confirm_receivable_request(id: u128, debtor: &str, supplier: &str) -> String 
 }
 
 /// Builds the sale of a part at face value, so that the bank earns no discount on it.
-fn sale(id: u128, receivable: u128, from: &str, to: &str) -> String {
+fn receivable_sale_request(id: u128, receivable: u128, from: &str, to: &str) -> String {
     format!(
         r#"{{"op":"sell_receivable","id":"{id}","receivable_id":"{receivable}","debtor_account_id":"MILL",
             "from_account_id":"{from}","to_account_id":"{to}","amount":"{OPERATION_AMOUNT}","price":"{OPERATION_AMOUNT}"}}"#
     )
 }
 
-fn disbursement() -> String {
+fn disbursement_request() -> String {
     r#"{"op":"disburse","id":"3000","loan_id":"900","product_id":"8","account_id":"ANNA","amount":"10000",
         "effective_on":"2025-12-05"}"#
         .to_owned()
@@ -402,7 +427,7 @@ fn loan_event_request(id: u128, event: &str, fields: &str) -> String {
 #[test]
 #[allow(clippy::wildcard_enum_match_arm, reason = "every operation is one of these commands")]
 fn every_request_maps_to_its_operation() {
-    let fixture = Fixture::new(Topology::OneBook, false);
+    let fixture = OperationFixture::new(ShardTopology::OneBook, false);
     for operation in ACTIONS {
         let mapped: Vec<CustomerAction> = match fixture.parse(&request_for(*operation)) {
             _ if *operation == CustomerAction::Lapse => actions_for_command(&Command::Pulse).to_vec(),

@@ -12,36 +12,49 @@ use prost::Message;
 /// Builds a payment's reversal, as `fen reverse` does.
 fn reversal_of(paid: &Transfer) -> Transfer {
     let id = reversal_id(paid.id);
-    let reversal = pay(id.get(), paid.credit_account_id, paid.debit_account_id, paid.amount.get());
+    let reversal =
+        sample_transfer(id.get(), paid.credit_account_id, paid.debit_account_id, paid.amount.get());
     Transfer { user_data_128: paid.id.get(), ..reversal }
 }
 
 /// The payee has spent the money, so the reversal fails at first and succeeds once there are funds.
 #[test]
 fn failed_reversal_succeeds_once_funds_are_available() {
-    for layout in [Topology::OneBook, Topology::TwoShards] {
-        let mut fixture = Fixture::new(layout, true);
-        let (paid, before) =
-            (pay(PREREQUISITE_ID, fixture.anna, fixture.shop, OPERATION_AMOUNT), fixture.observe());
-        assert_eq!(fixture.bank.pay(paid), Status::Created);
+    for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
+        let mut fixture = OperationFixture::new(layout, true);
+        let (paid, before) = (
+            sample_transfer(PREREQUISITE_ID, fixture.anna, fixture.shop, OPERATION_AMOUNT),
+            fixture.observe_state(),
+        );
+        assert_eq!(fixture.bank.submit_transfer(paid), Status::Created);
         let all = fixture.bank.sum_balances_across_shards(fixture.shop);
         assert_eq!(
-            fixture.bank.pay(pay(PREREQUISITE_ID + 1, fixture.shop, BANK, all[3] - all[1])),
+            fixture.bank.submit_transfer(sample_transfer(
+                PREREQUISITE_ID + 1,
+                fixture.shop,
+                BANK_ACCOUNT,
+                all[3] - all[1]
+            )),
             Status::Created
         );
         let first = reversal_of(&paid);
-        assert_eq!(fixture.bank.pay(first), Status::ExceedsCredits);
-        assert_eq!(fixture.bank.pay(first), Status::IdAlreadyFailed);
+        assert_eq!(fixture.bank.submit_transfer(first), Status::ExceedsCredits);
+        assert_eq!(fixture.bank.submit_transfer(first), Status::IdAlreadyFailed);
         assert_eq!(
-            fixture.bank.pay(pay(PREREQUISITE_ID + 2, BANK, fixture.shop, all[3] - all[1])),
+            fixture.bank.submit_transfer(sample_transfer(
+                PREREQUISITE_ID + 2,
+                BANK_ACCOUNT,
+                fixture.shop,
+                all[3] - all[1]
+            )),
             Status::Created
         );
         let next = Transfer { id: further_reversal_id(paid.id, 1), user_data_64: 1, ..first };
         for expected in [Status::Created, Status::Exists] {
-            assert_eq!(fixture.bank.pay(next), expected, "{layout:?}");
-            assert_eq!(fixture.observe(), before, "{layout:?}");
+            assert_eq!(fixture.bank.submit_transfer(next), expected, "{layout:?}");
+            assert_eq!(fixture.observe_state(), before, "{layout:?}");
         }
-        fixture.check("reversed later");
+        fixture.assert_consistent("reversed later");
     }
 }
 
@@ -49,12 +62,12 @@ fn failed_reversal_succeeds_once_funds_are_available() {
 #[test]
 fn spending_rule_remainder_is_paid_across_shards() {
     for anna_moves in [false, true] {
-        let mut fixture = Fixture::new(Topology::OneBook, anna_moves);
+        let mut fixture = OperationFixture::new(ShardTopology::OneBook, anna_moves);
         let rule = r#"{"op":"set_rule","account_id":"ANNA","until":"2026-01-22","rest_to":"SHOP"}"#;
         fixture.send_ok(rule);
         fixture.bank.split_shard(|_| ());
         assert_eq!(fixture.send(rule), "exists");
-        let before = fixture.observe();
+        let before = fixture.observe_state();
         fixture.close_through("2026-01-22");
         let home = fixture.bank.home_shard_index(fixture.anna);
         let remainders = fixture.bank.shards[home].shard().book().remainder_payments(10);
@@ -65,18 +78,18 @@ fn spending_rule_remainder_is_paid_across_shards() {
                 shard_number(fixture.bank.home_shard_index(fixture.shop)),
             );
             fixture.bank.apply(home, kind::RESERVE_ON_SOURCE, sent.as_bytes());
-            fixture.bank.settle();
-            let after = fixture.observe();
+            fixture.bank.run_cross_shard_steps();
+            let after = fixture.observe_state();
             assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
             assert_eq!(fixture.bank.shards[home].shard().book().remainder_payments(10), []);
         }
-        fixture.check("remainder of a spending rule");
+        fixture.assert_consistent("remainder of a spending rule");
     }
 }
 
 /// Sends one command that contains the same event twice, and returns the status of each.
 #[allow(clippy::wildcard_enum_match_arm, reason = "every operation is one of these commands")]
-fn send_duplicated(fixture: &mut Fixture, operation: CustomerAction) -> Vec<String> {
+fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) -> Vec<String> {
     let twice = |events: &[u8]| [events, events].concat();
     let names = |results: Vec<wire::Result>| results.into_iter().map(|result| result.name).collect();
     let (number, body) = match fixture.parse(&request_for(operation)) {
@@ -123,10 +136,11 @@ fn send_duplicated(fixture: &mut Fixture, operation: CustomerAction) -> Vec<Stri
 #[test]
 fn duplicate_event_in_a_batch_is_applied_once() {
     for operation in ACTIONS.iter().copied().filter(|operation| *operation != CustomerAction::Lapse) {
-        let mut fixture = Fixture::new(Topology::OneBook, false);
+        let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
         fixture.set_up(operation);
-        let (before, outcomes) = (fixture.observe(), send_duplicated(&mut fixture, operation));
-        let first = expected(operation, CustomerCondition::Unrestricted, Topology::OneBook).0;
+        let (before, outcomes) = (fixture.observe_state(), send_duplicated(&mut fixture, operation));
+        let first =
+            expected_status_and_rule(operation, CustomerCondition::Unrestricted, ShardTopology::OneBook).0;
         if operation == CustomerAction::SetLimit {
             assert_eq!(outcomes, ["set", "set"]);
             continue;
@@ -146,13 +160,13 @@ fn duplicate_event_in_a_batch_is_applied_once() {
             } else {
                 before
             };
-            assert_eq!(fixture.observe(), after, "{operation:?}");
+            assert_eq!(fixture.observe_state(), after, "{operation:?}");
         }
     }
 }
 
 /// Returns the transfer for an operation in the table.
-fn transfer(fixture: &Fixture, operation: CustomerAction) -> Transfer {
+fn transfer_for_operation(fixture: &OperationFixture, operation: CustomerAction) -> Transfer {
     let ExecCommand::CreateTransfers(events) = fixture.parse(&request_for(operation)) else {
         panic!("{operation:?} is not a transfer")
     };
@@ -184,14 +198,16 @@ fn chain_is_equivalent_to_sequential_execution() {
         {
             let case = format!("{first:?} and {second:?}, {limits}");
             let run = |in_chain: bool| {
-                let mut fixture = Fixture::new(Topology::OneBook, false);
+                let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
                 fixture.set_record(limits);
-                let before = fixture.observe();
+                let before = fixture.observe_state();
                 let flags = if in_chain { TransferFlags::LINKED } else { TransferFlags::NONE };
-                let one = transfer(&fixture, first);
+                let one = transfer_for_operation(&fixture, first);
                 let one = Transfer { flags: one.flags.with(flags), ..one };
-                let other =
-                    Transfer { id: TransferId::new(TESTED_OPERATION_ID + 1), ..transfer(&fixture, second) };
+                let other = Transfer {
+                    id: TransferId::new(TESTED_OPERATION_ID + 1),
+                    ..transfer_for_operation(&fixture, second)
+                };
                 let response = if in_chain {
                     fixture.bank.apply(0, book_kind::CREATE_TRANSFERS, [one, other].as_bytes())
                 } else {
@@ -201,7 +217,7 @@ fn chain_is_equivalent_to_sequential_execution() {
                 };
                 let results = records::unpack_results(&response).unwrap();
                 let succeeds = results.iter().all(|result| result.status == Status::Created.number());
-                (succeeds, before, fixture.observe())
+                (succeeds, before, fixture.observe_state())
             };
             let ((succeeds, before, sequential), (is_chained, _, chain)) = (run(false), run(true));
             assert_eq!(is_chained, succeeds, "{case}");
@@ -221,7 +237,7 @@ fn chain_is_equivalent_to_sequential_execution() {
 #[test]
 fn linked_openings_count_together() {
     for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
-        let mut fixture = Fixture::new(Topology::OneBook, false);
+        let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
         fixture.set_record(&format!(r#","balance_max":"{balance_max}""#));
         let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(CustomerAction::OpenWithBalance))
         else {
@@ -264,25 +280,25 @@ fn no_operation_mixes_currencies() {
         (CustomerAction::OpenDeposit, "SECOND", "account_must_have_the_products_ledger"),
         (CustomerAction::SetSweep, "SECOND", "sweep_account_not_allowed"),
     ];
-    for layout in [Topology::OneBook, Topology::TwoShards] {
+    for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
         // Across shards, the gateway checks the currency of a receivable's future holder.
         let others = others.iter().filter(|(operation, ..)| {
-            layout == Topology::OneBook || *operation != CustomerAction::ConfirmClaim
+            layout == ShardTopology::OneBook || *operation != CustomerAction::ConfirmClaim
         });
         for (operation, account, expected_status) in transfers.iter().chain(others) {
-            let mut fixture = Fixture::new(layout, true);
+            let mut fixture = OperationFixture::new(layout, true);
             fixture.set_up(*operation);
-            let (before, ledger) = (fixture.observe(), fixture.net_balances());
+            let (before, ledger) = (fixture.observe_state(), fixture.net_balances());
             let line = request_for(*operation).replace(&format!("\"{account}\""), "\"DOLLARS\"");
             assert_eq!(fixture.send(&line), *expected_status, "{operation:?}, {layout:?}");
             assert_eq!(
-                (fixture.observe(), fixture.net_balances()),
+                (fixture.observe_state(), fixture.net_balances()),
                 (before, ledger),
                 "{operation:?}, {layout:?}"
             );
-            fixture.check("in another currency");
+            fixture.assert_consistent("in another currency");
         }
-        let mut fixture = Fixture::new(layout, true);
+        let mut fixture = OperationFixture::new(layout, true);
         fixture.set_up(CustomerAction::Repay);
         let line = request_for(CustomerAction::Repay).replacen('{', r#"{"account_id":"DOLLARS","#, 1);
         assert_eq!(fixture.send(&line), "account_has_different_ledger");
@@ -294,26 +310,26 @@ fn no_operation_mixes_currencies() {
 #[test]
 fn sale_settled_by_two_gateways_is_applied_once() {
     for first_status in [Status::Created, Status::ExceedsCredits] {
-        let mut fixture = Fixture::new(Topology::TwoShards, true);
+        let mut fixture = OperationFixture::new(ShardTopology::TwoShards, true);
         fixture.set_up(CustomerAction::BuyPart);
-        let before = fixture.observe();
+        let before = fixture.observe_state();
         let payment = fixture.submit_without_payment(&request_for(CustomerAction::BuyPart));
-        let is_paid = fixture.bank.pay(steps::mark_ledger_initiated(&payment)) == Status::Created;
+        let is_paid = fixture.bank.submit_transfer(steps::mark_ledger_initiated(&payment)) == Status::Created;
         assert!(is_paid);
         assert_eq!(
-            fixture.bank.pay(steps::mark_ledger_initiated(&payment)),
+            fixture.bank.submit_transfer(steps::mark_ledger_initiated(&payment)),
             Status::Exists,
             "the other gateway"
         );
         // The first gateway's result may arrive after the second gateway's report.
-        let outcomes =
-            [first_status == Status::Created, true].map(|is_paid| fixture.settle(&payment, is_paid));
+        let outcomes = [first_status == Status::Created, true]
+            .map(|is_paid| fixture.settle_receivable_payment(&payment, is_paid));
         assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
         assert_eq!(
-            fixture.observe(),
+            fixture.observe_state(),
             before + expected_changes(CustomerAction::BuyPart, CustomerCondition::Unrestricted),
             "{first_status:?}"
         );
-        fixture.check("two gateways");
+        fixture.assert_consistent("two gateways");
     }
 }

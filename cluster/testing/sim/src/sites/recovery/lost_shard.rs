@@ -5,7 +5,7 @@
 //! both sides of every cross-shard transfer.
 
 use super::{ShardRecords, check_prefix, export_disk, read_live_records};
-use crate::clients::BANK;
+use crate::clients::BANK_ACCOUNT;
 use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, import_directory};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
@@ -22,7 +22,7 @@ use tonic::Request;
 /// The margin between the timestamps of records and log time.
 const SECOND_NS: u64 = 1_000_000_000;
 
-fn index_of(node: u64) -> usize {
+fn host_index_of_node(node: u64) -> usize {
     usize::try_from(node - 1).unwrap_or(0)
 }
 
@@ -42,8 +42,8 @@ impl TwoSiteRun {
                 Cluster::add_node(gateway, Request::new(node.clone())).await.map(drop)
             })
             .await?;
-            let directory = self.directories(0).next().ok_or("no node is running")?;
-            let wanted = &directory.shard(GroupId(group)).ok_or("the shard does not exist")?.wanted;
+            let directory = self.cluster_directory_views(0).next().ok_or("no node is running")?;
+            let wanted = &directory.shard_entry(GroupId(group)).ok_or("the shard does not exist")?.wanted;
             let from = wanted
                 .iter()
                 .copied()
@@ -68,21 +68,21 @@ impl TwoSiteRun {
         node: u64,
         request: (u32, u64, &[u64]),
     ) -> Result<RecoveredShard, String> {
-        let (index, (group, until, empty_nodes)) = (index_of(node), request);
+        let (index, (group, until, empty_nodes)) = (host_index_of_node(node), request);
         let (data, archive) = (directory.join("node"), directory.join("archive"));
         export_disk(&self.sites[0].hosts[index].disk, &data).map_err(|error| error.to_string())?;
         export_disk(&self.archive, &archive).map_err(|error| error.to_string())?;
         let config = Config {
             data: data.clone(),
-            archive: Some(ArchiveConfig::at(&archive)),
-            ..self.sites[0].config(index)
+            archive: Some(ArchiveConfig::for_directory(&archive)),
+            ..self.sites[0].node_config(index)
         };
         let request = ShardRecoveryRequest {
             config: &config,
             group,
             until,
             empty_nodes,
-            suspense: &[BANK],
+            suspense: &[BANK_ACCOUNT],
             installs: true,
         };
         let recovered =
@@ -98,26 +98,26 @@ impl TwoSiteRun {
         directory: &Path,
         clients: &[JoinHandle<()>],
     ) -> Result<(), String> {
-        self.heal();
+        self.end_network_and_link_faults();
         self.supervise_for(Duration::from_secs(6)).await;
         self.settle_topology().await?;
-        let shards = self.directories(0).next().ok_or("no node is running")?.shards.clone();
-        let group = shards[self.rng.index(shards.len())].group;
+        let shards = self.cluster_directory_views(0).next().ok_or("no node is running")?.shards.clone();
+        let group = shards[self.rng.random_index(shards.len())].group;
         let nodes = self.isolate_shard(group).await?;
-        self.sites[0].stop(index_of(nodes[2]), true).await;
-        let lag = self.rng.delay(0, 3_000);
+        self.sites[0].stop(host_index_of_node(nodes[2]), true).await;
+        let lag = self.rng.random_duration(0, 3_000);
         self.supervise_for(lag).await;
         if self.rng.chance(500_000) {
             self.spend_a_deposit(group).await?;
         }
         let real = read_live_records(&self.sites[0]).await;
-        let lost = &nodes[..2 + self.rng.index(2)];
-        self.trace.fault("ShardLost", &format!("shard {group} with nodes {lost:?}"));
+        let lost = &nodes[..2 + self.rng.random_index(2)];
+        self.trace.record_fault("ShardLost", &format!("shard {group} with nodes {lost:?}"));
         for node in lost {
-            self.sites[0].stop(index_of(*node), true).await;
-            self.sites[0].hosts[index_of(*node)].lost = Some("its disk is lost".to_owned());
+            self.sites[0].stop(host_index_of_node(*node), true).await;
+            self.sites[0].hosts[host_index_of_node(*node)].lost = Some("its disk is lost".to_owned());
         }
-        self.sites[0].start(index_of(nodes[2])).await;
+        self.sites[0].start(host_index_of_node(nodes[2])).await;
         let mut replacements = Vec::new();
         for node in lost {
             let request = wire::ReplaceNodeRequest { lost: *node, node: Some(self.start_new_node().await) };
@@ -129,20 +129,20 @@ impl TwoSiteRun {
         }
         self.supervise_for(Duration::from_secs(12)).await;
         let node = if lost.len() == 2 { nodes[2] } else { replacements[0] };
-        self.sites[0].stop(index_of(node), false).await;
+        self.sites[0].stop(host_index_of_node(node), false).await;
         let (until, until_ms) = (self.sites[0].hosts[0].clock.now(), self.now_ms());
         self.supervise_for(Duration::from_secs(5)).await;
         let mut healthy = read_live_records(&self.sites[0]).await;
         healthy.remove(&group);
         let recovered = self.recover_on_node(directory, node, (group, until, &replacements))?;
         for transfer in &recovered.transfers {
-            self.trace.cover(if transfer.suspense.is_some() {
+            self.trace.record_coverage(if transfer.suspense.is_some() {
                 "transfer put in suspense"
             } else {
                 "transfer reconciled"
             });
         }
-        self.sites[0].start(index_of(node)).await;
+        self.sites[0].start(host_index_of_node(node)).await;
         self.settle_topology().await?;
         self.recovery_point_ms =
             until_ms.saturating_sub((until - recovered.complete_until) / 1_000_000 + CLOCK_TOLERANCE_MS);
@@ -159,7 +159,7 @@ impl TwoSiteRun {
     async fn check_after_shard_recovery(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
         let (limits, trace) = (self.sites[0].limits.clone(), self.trace.clone());
         let mut absent =
-            crate::sim_cluster::SimCluster::build(0, crate::sites::NODES as u64, 1, limits, trace);
+            crate::sim_cluster::SimCluster::build(0, crate::sites::NODES_PER_SITE as u64, 1, limits, trace);
         absent.is_lost = true;
         self.sites.insert(0, absent);
         self.pending_restarts.clear();

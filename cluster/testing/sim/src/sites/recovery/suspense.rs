@@ -1,6 +1,6 @@
 //! A payment that a lost shard cannot repeat, because the deposit that funded it is lost with the shard.
 
-use crate::clients::{BANK, CNY};
+use crate::clients::{BANK_ACCOUNT, CNY_LEDGER};
 use crate::oracle::shard_of_account;
 use crate::sites::TwoSiteRun;
 use fen_api::wire::ledger_server::Ledger;
@@ -16,21 +16,21 @@ const FIRST_ID: u128 = 1 << 100;
 impl TwoSiteRun {
     /// Funds a customer of a shard, who pays it all to another shard. Does nothing if either side has no customer.
     pub(super) async fn spend_a_deposit(&mut self, group: u32) -> Result<(), String> {
-        let directory = self.directories(0).next().ok_or("no node is running")?;
+        let directory = self.cluster_directory_views(0).next().ok_or("no node is running")?;
         let (own, others): (Vec<AccountId>, Vec<AccountId>) =
             (self.client_context.accounts_by_shard.concat())
                 .into_iter()
                 .partition(|account| shard_of_account(&directory, *account) == Some(group));
         let (Some(&payer), Some(&payee)) = (own.first(), others.first()) else { return Ok(()) };
         for (id, debit_account_id, credit_account_id) in
-            [(FIRST_ID, BANK, payer), (FIRST_ID + 1, payer, payee)]
+            [(FIRST_ID, BANK_ACCOUNT, payer), (FIRST_ID + 1, payer, payee)]
         {
             let transfer = Transfer {
                 id: TransferId::new(id),
                 debit_account_id,
                 credit_account_id,
                 amount: Amount::new(DEPOSIT_AMOUNT),
-                ledger: CNY,
+                ledger: CNY_LEDGER,
                 code: Code::new(1),
                 ..Transfer::default()
             };

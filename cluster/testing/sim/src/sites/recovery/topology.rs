@@ -1,8 +1,8 @@
 //! The operator's changes to the shards and nodes of the two sites.
 
 use crate::rng::Rng;
-use crate::sim_cluster::address;
-use crate::sites::{FAILOVER_TIMEOUT, NODES, TwoSiteRun};
+use crate::sim_cluster::node_peer_address;
+use crate::sites::{FAILOVER_TIMEOUT, NODES_PER_SITE, TwoSiteRun};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::directory::Directory;
@@ -27,27 +27,29 @@ pub(super) enum TopologyChange {
 }
 
 impl TopologyChange {
-    pub(super) fn draw(rng: &mut Rng) -> Self {
+    pub(super) fn choose_random(rng: &mut Rng) -> Self {
         [Self::Split, Self::Split, Self::Split, Self::CancelledSplit, Self::Rebalance, Self::Replace]
-            [rng.index(6)]
+            [rng.random_index(6)]
     }
 }
 
 impl TwoSiteRun {
     /// Returns the cluster directory as each running node of a site has it.
-    pub(super) fn directories(&self, site: usize) -> impl Iterator<Item = Arc<Directory>> {
+    pub(super) fn cluster_directory_views(&self, site: usize) -> impl Iterator<Item = Arc<Directory>> {
         self.sites[site]
             .hosts
             .iter()
             .filter_map(|host| Some(host.running.as_ref()?.0.context().router.directory()))
     }
 
-    async fn attempt(
+    async fn try_request_on_random_node(
         &mut self,
         site: usize,
         request: &impl AsyncFn(&Gateway) -> Result<(), Status>,
     ) -> Result<(), String> {
-        let endpoint = self.sites[site].endpoint(self.rng.index(NODES)).ok_or("the node is down")?;
+        let endpoint = self.sites[site]
+            .client_endpoint(self.rng.random_index(NODES_PER_SITE))
+            .ok_or("the node is down")?;
         let response = tokio::time::timeout(ATTEMPT_TIMEOUT, request(&endpoint.gateway)).await;
         response.map_err(|elapsed| elapsed.to_string())?.map_err(|status| status.message().to_owned())
     }
@@ -59,11 +61,11 @@ impl TwoSiteRun {
         request: impl AsyncFn(&Gateway) -> Result<(), Status>,
     ) -> Result<(), String> {
         let started = Instant::now();
-        while let Err(reason) = self.attempt(site, &request).await {
+        while let Err(reason) = self.try_request_on_random_node(site, &request).await {
             if started.elapsed() > FAILOVER_TIMEOUT {
                 return Err(format!("the operator's request was not accepted: {reason}"));
             }
-            self.supervise().await;
+            self.run_supervision_round().await;
         }
         Ok(())
     }
@@ -78,8 +80,10 @@ impl TwoSiteRun {
                 && directory.leaving.is_empty()
                 && directory.shards.iter().all(|shard| shard.holders.len() == shard.wanted.len())
         };
-        let has_settled = |run: &Self| run.directories(0).count() > 0 && run.directories(0).all(is_settled);
-        self.supervise_until("the previous change is complete", has_settled).await
+        let has_settled = |run: &Self| {
+            run.cluster_directory_views(0).count() > 0 && run.cluster_directory_views(0).all(is_settled)
+        };
+        self.supervise_until_condition("the previous change is complete", has_settled).await
     }
 
     /// Waits for the previous change, and requests the next one without waiting for it.
@@ -87,14 +91,14 @@ impl TwoSiteRun {
         self.settle_topology().await?;
         self.trace.log(&format!("topology: {change:?}"));
         match change {
-            TopologyChange::Split => self.split().await.map(drop),
+            TopologyChange::Split => self.split_random_shard().await.map(drop),
             TopologyChange::CancelledSplit => {
-                let request = wire::CancelSplitRequest { shard: self.split().await? };
-                tokio::time::sleep(self.rng.delay(0, 300)).await;
+                let request = wire::CancelSplitRequest { shard: self.split_random_shard().await? };
+                tokio::time::sleep(self.rng.random_duration(0, 300)).await;
                 let cancel = async |gateway: &Gateway| {
                     Cluster::cancel_split(gateway, Request::new(request)).await.map(drop)
                 };
-                let _too_late = self.attempt(0, &cancel).await;
+                let _too_late = self.try_request_on_random_node(0, &cancel).await;
                 Ok(())
             }
             TopologyChange::Replace if self.sites[0].hosts[0].lost.is_none() => {
@@ -123,18 +127,20 @@ impl TwoSiteRun {
     }
 
     /// Requests a split of a random shard, and returns the new shard's number.
-    async fn split(&mut self) -> Result<u32, String> {
-        let directory =
-            self.directories(0).max_by_key(|directory| directory.next_shard()).ok_or("no node is running")?;
+    async fn split_random_shard(&mut self) -> Result<u32, String> {
+        let directory = self
+            .cluster_directory_views(0)
+            .max_by_key(|directory| directory.next_shard())
+            .ok_or("no node is running")?;
         // A node that has not yet learned of a replacement still lists the lost one.
         let is_lost =
             |node: &u64| self.sites[0].hosts.iter().any(|host| host.id == *node && host.lost.is_some());
         let mut nodes: Vec<u64> = directory.nodes.keys().copied().filter(|node| !is_lost(node)).collect();
-        let first = self.rng.index(nodes.len());
+        let first = self.rng.random_index(nodes.len());
         nodes.rotate_left(first);
-        nodes.truncate(NODES);
+        nodes.truncate(NODES_PER_SITE);
         let (group, from) =
-            (directory.next_shard(), directory.shards[self.rng.index(directory.shards.len())].group);
+            (directory.next_shard(), directory.shards[self.rng.random_index(directory.shards.len())].group);
         let request = wire::AddShardRequest { group, nodes, from };
         self.retry_until_accepted(0, async |gateway| {
             Cluster::add_shard(gateway, Request::new(request.clone())).await.map(drop)
@@ -148,6 +154,10 @@ impl TwoSiteRun {
         let index = self.sites[0].add_host();
         self.sites[0].start(index).await;
         let id = self.sites[0].hosts[index].id;
-        wire::Node { id, peer_address: address(id).to_string(), client_address: address(id).to_string() }
+        wire::Node {
+            id,
+            peer_address: node_peer_address(id).to_string(),
+            client_address: node_peer_address(id).to_string(),
+        }
     }
 }

@@ -78,7 +78,7 @@ impl Book {
         for index in core::mem::take(&mut accruals.queued) {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
             if accruals.is_included(index)
-                || !self.deposits.earns_on(index, today)
+                || !self.deposits.earns_interest_on(index, today)
                 || !self.accounts.serves(owner)
             {
                 continue;
@@ -140,8 +140,9 @@ impl Book {
     fn post_accrued(&mut self, group: u32, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
         let accruals = &self.deposits.accruals;
         let product = self.deposits.accrual_product(group);
-        let earned: [i128; 2] =
-            Accruing { terms: &product.terms }.in_minor_units(&accruals.earned_by(group)).into();
+        let earned: [i128; 2] = Accruing { terms: &product.terms }
+            .in_minor_units(&accruals.unpaid_interest_of_group(group))
+            .into();
         let mut posted: [i128; 2] = accruals.posted.get(&group).copied().unwrap_or_default().into();
         let sides = [
             (DepositRole::InterestExpense, DepositRole::InterestPayable),

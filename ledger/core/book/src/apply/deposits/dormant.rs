@@ -30,10 +30,10 @@ impl Book {
     }
 
     /// Reactivates a dormant account after its customer has made contact.
-    pub(crate) fn reactivate(&mut self, account_id: AccountId) -> Status {
+    pub(crate) fn reactivate_dormant_account(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let is_open = |index: &u32| self.deposits.record(*index).is_open();
-        let Some(index) = self.deposits.of_account(slot).filter(is_open) else {
+        let Some(index) = self.deposits.index_of_account(slot).filter(is_open) else {
             return Status::DepositNotFound;
         };
         if !self.deposits.is_dormant(slot) {

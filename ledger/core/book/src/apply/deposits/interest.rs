@@ -8,7 +8,7 @@ use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::CustomerState;
 use crate::day_end_item::DayEndItem;
 use crate::deposit::product::{DepositRole, deposit_control_account};
-use crate::deposit::register::{DepositRecord, day};
+use crate::deposit::register::{DepositRecord, day_from_number};
 use crate::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, Timestamp};
@@ -33,7 +33,7 @@ pub(crate) struct DepositAmountsToPost {
 }
 
 impl DepositAmountsToPost {
-    pub(super) fn net(self) -> i128 {
+    pub(super) fn net_amount(self) -> i128 {
         self.total_interest().saturating_add(self.tax).saturating_add(self.penalty)
     }
 
@@ -125,7 +125,7 @@ impl Book {
     /// Builds the complete history of a term deposit up to a day.
     pub(crate) fn term_deposit_history(&self, index: u32, through: Day) -> Deposit {
         let record = self.deposits.record(index);
-        let opened_on = day(record.opened_on);
+        let opened_on = day_from_number(record.opened_on);
         let mut previous_balance = 0_i128;
         let movements = self.deposit_balances(index).into_iter().map(|(on, balance)| {
             let amount = balance.saturating_sub(previous_balance);
@@ -174,11 +174,11 @@ impl Book {
     /// booked on or after `from`.
     pub(super) fn next_posting(&self, index: u32, from: Day) -> Option<Day> {
         if !self.deposits.is_term(index) && self.behaviour().uses_product_version_of_period() {
-            let period = self.open_period(index, day(self.deposits.record(index).from), None);
+            let period = self.open_period(index, day_from_number(self.deposits.record(index).from), None);
             return period?.end?.booked_on.plus_days(1);
         }
         let mut booked = self.period_end_dates(index).map(|end| end.booked_on);
-        let next = match self.deposits.matures_on(index) {
+        let next = match self.deposits.maturity_date(index) {
             // Savings post their periods in sequence, even when late.
             None => booked.next(),
             Some(matures_on) => {
@@ -191,8 +191,10 @@ impl Book {
     /// Returns the period ends of a deposit according to its terms, starting with the open period.
     fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
-        let running = self
-            .running_deposit(&self.deposits.product_version_at(record.version).terms, day(record.opened_on));
+        let running = self.running_deposit(
+            &self.deposits.product_version_at(record.version).terms,
+            day_from_number(record.opened_on),
+        );
         let first = running.end_after(self.deposits.accrues_from(index));
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
@@ -236,7 +238,7 @@ impl Book {
             let may_post_same_day =
                 is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
             let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
-            self.deposits.wake_on(index, next.map(|next| next.max(earliest.unwrap_or(next))));
+            self.deposits.set_wake_day(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
         count.saturating_add(self.run_dormancy_checks(next_day, budget.saturating_sub(count)))
     }
@@ -263,11 +265,11 @@ impl Book {
         let regular =
             self.period_end_dates(index).map(|end| end.booked_on).take_while(|on| *on <= today).last();
         let posted_on = if today >= matures_on { Some(today) } else { regular };
-        self.add_uncompounded_interest(index, due.net());
+        self.add_uncompounded_interest(index, due.net_amount());
         if let Some(next) = posted_on.and_then(|on| on.plus_days(1)) {
             self.deposits.record_mut(index).from = next.number();
         }
-        if today >= matures_on && self.deposits.record(index).renews() {
+        if today >= matures_on && self.deposits.record(index).renews_at_maturity() {
             self.renew_term_deposit(index, matures_on);
         }
         true
@@ -278,7 +280,7 @@ impl Book {
         let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
         let compounds_after_maturity = self.behaviour().compounds_interest_after_maturity();
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
-            && self.deposits.matures_on(index).is_some_and(|matures_on| matures_on <= self.loans.today());
+            && self.deposits.maturity_date(index).is_some_and(|matures_on| matures_on <= self.loans.today());
         terms.compounding == Compounding::None && !(compounds_after_maturity && is_earning)
     }
 
@@ -297,17 +299,18 @@ impl Book {
         let record = self.deposits.record(index);
         let terms = &self.deposits.product_version_at(record.version).terms;
         let is_settled_early =
-            terms.term.is_some() && terms.early.is_some() && self.deposits.earns_on(index, today);
+            terms.term.is_some() && terms.early.is_some() && self.deposits.earns_interest_on(index, today);
         if idle.saturating_sub(record.idle) < amount && is_settled_early {
             self.remove_from_accruals(index);
-            self.deposits.wake_on(index, today.plus_days(1));
+            self.deposits.set_wake_day(index, today.plus_days(1));
         }
     }
 
     /// Renews a term deposit with its entire balance, under the product's current terms.
     fn renew_term_deposit(&mut self, index: u32, from: Day) {
         let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
-        let (version, _) = self.deposits.product(id).expect("a deposit's product is never removed");
+        let (version, _) =
+            self.deposits.current_product_version(id).expect("a deposit's product is never removed");
         self.deposits.prune_steps_before(index, Day::MAX);
         self.deposits.details.penalties.remove(&index);
         self.deposits.remove_paid_interest(index);
@@ -327,7 +330,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Result<(), Status> {
         let record = *self.deposits.record(index);
-        if today <= day(record.opened_on) {
+        if today <= day_from_number(record.opened_on) {
             self.record_closing_balance(record.account);
             return Ok(());
         }

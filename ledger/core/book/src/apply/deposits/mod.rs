@@ -52,7 +52,7 @@ impl Book {
             code: Code::new(role.code()),
             ..Account::default()
         });
-        match self.deposits.product(product.id) {
+        match self.deposits.current_product_version(product.id) {
             Some((_, existing)) if *existing == product => return Status::Exists,
             Some((_, existing)) if existing.ledger != product.ledger => return Status::LedgerMustNotChange,
             // The ledger has no way of knowing which savings withdrawals were made with notice.
@@ -70,12 +70,13 @@ impl Book {
         if self.deposits.version_count() >= PRODUCTS_MAX {
             return Status::TooManyProducts;
         }
-        if self.deposits.product(product.id).is_none() {
+        if self.deposits.current_product_version(product.id).is_none() {
             run::<AccountBatch>(self, &accounts, last, prefetch);
         }
         self.record_deposit_product(&product, last);
         self.deposits.prepare_product_change(&product, self.loans.today());
-        let existing = self.deposits.product(product.id).map(|(_, existing)| existing.terms.posting);
+        let existing =
+            self.deposits.current_product_version(product.id).map(|(_, existing)| existing.terms.posting);
         let (id, posting) = (product.id, product.terms.posting);
         self.deposits.add_product_version(product);
         if self.behaviour().starts_posting_dates_with_version() {
@@ -87,7 +88,7 @@ impl Book {
     /// Records the date from which a product's newest version is in force. If it changes the posting dates,
     /// reschedules all of the product's savings deposits.
     fn activate_product_version(&mut self, id: u128, posting_dates_changed: bool) {
-        let Some((version, _)) = self.deposits.product(id) else { return };
+        let Some((version, _)) = self.deposits.current_product_version(id) else { return };
         if let Some(today) = self.loans.business_date {
             self.deposits.details.set_effective_on(version, today);
         }
@@ -95,7 +96,7 @@ impl Book {
             if posting_dates_changed { self.deposits.open_savings_accounts_of(id) } else { Vec::new() };
         for index in savings {
             let next = self.next_posting(index, self.loans.today());
-            self.deposits.wake_on(index, next);
+            self.deposits.set_wake_day(index, next);
         }
     }
 
@@ -127,10 +128,11 @@ impl Book {
             ..DepositRecord::default()
         };
         self.deposits.open(record);
-        let index = self.deposits.of_account(slot).expect("a deposit that was just opened has a record");
+        let index =
+            self.deposits.index_of_account(slot).expect("a deposit that was just opened has a record");
         self.track_paid_interest(index, self.value_dated_balance(index));
         let wakes_on = self.next_posting(index, on);
-        self.deposits.wake_on(index, wakes_on);
+        self.deposits.set_wake_day(index, wakes_on);
         self.deposits.schedule_dormancy_check(index);
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.with(AccountFlags::EARNS);
@@ -143,7 +145,8 @@ impl Book {
         product_id: u128,
         renews: bool,
     ) -> Result<DepositOpeningPlan, Status> {
-        let (version, product) = self.deposits.product(product_id).ok_or(Status::ProductNotFound)?;
+        let (version, product) =
+            self.deposits.current_product_version(product_id).ok_or(Status::ProductNotFound)?;
         let slot = self.accounts.slot_of(operation.account_id).ok_or(Status::AccountNotFound)?;
         let account = self.accounts.get(slot);
         if account.ledger != product.ledger {
@@ -154,7 +157,7 @@ impl Book {
         }
         let on = self.deposit_operation_date(operation);
         if let Some(index) =
-            self.deposits.of_account(slot).filter(|index| self.deposits.record(*index).is_open())
+            self.deposits.index_of_account(slot).filter(|index| self.deposits.record(*index).is_open())
         {
             let record = self.deposits.record(index);
             let is_identical = self.deposits.product_version_at(record.version).id == product_id
@@ -199,7 +202,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
-        let Some(index) = self.deposits.of_account(slot) else { return Status::DepositNotFound };
+        let Some(index) = self.deposits.index_of_account(slot) else { return Status::DepositNotFound };
         if !self.deposits.record(index).is_open() {
             return Status::Exists;
         }
@@ -216,7 +219,7 @@ impl Book {
             Ok(()) => {}
             Err(status) => return status,
         }
-        self.deposits.wake_on(index, None);
+        self.deposits.set_wake_day(index, None);
         self.deposits.set_dormancy_check(index, None);
         self.remove_sweep(index);
         self.deposits.prune_steps_before(index, Day::MAX);

@@ -3,7 +3,7 @@
 
 use crate::book::Book;
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
-use crate::deposit::register::{balance, day};
+use crate::deposit::register::{day_from_number, holder_balance};
 use crate::quantity::{Timestamp, TransferId};
 use fen_deposits::TakenBack;
 use fen_terms::Day;
@@ -12,7 +12,7 @@ impl Book {
     /// Returns a deposit's balance, excluding amounts with a future value date.
     pub(super) fn value_dated_balance(&self, index: u32) -> i128 {
         let account = self.accounts.get(self.deposits.record(index).account);
-        balance(account).saturating_sub(self.deposits.details.future_valued(index))
+        holder_balance(account).saturating_sub(self.deposits.details.future_valued(index))
     }
 
     /// Starts tracking paid interest by day if withdrawals take it first; for a term deposit, only once there
@@ -33,7 +33,7 @@ impl Book {
 
     /// Updates the non-compounding interest in a deposit's record.
     pub(super) fn refresh_uncompounded_interest(&mut self, index: u32) {
-        let balance = balance(self.accounts.get(self.deposits.record(index).account));
+        let balance = holder_balance(self.accounts.get(self.deposits.record(index).account));
         self.deposits.refresh_non_earning_interest(index, balance);
     }
 
@@ -41,7 +41,10 @@ impl Book {
     pub(super) fn add_uncompounded_interest(&mut self, index: u32, net: i128) {
         let (today, current_balance) = (self.loans.today(), self.value_dated_balance(index));
         self.track_paid_interest(index, current_balance.saturating_sub(net));
-        if self.deposits.update_paid_interest(index, |paid| paid.post(today, current_balance, net)) {
+        if self
+            .deposits
+            .update_paid_interest(index, |paid| paid.record_posted_interest(today, current_balance, net))
+        {
             self.refresh_uncompounded_interest(index);
         } else {
             let record = self.deposits.record_mut(index);
@@ -84,7 +87,7 @@ impl Book {
         let posted_now = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
         let before = self.value_dated_balance(index).saturating_sub(posted_now);
         let Some(paid) = self.deposits.paid_interest(index) else { return Vec::new() };
-        let (corrected, balance_changes) = paid.corrected(before, change, posted);
+        let (corrected, balance_changes) = paid.with_value_date_change(before, change, posted);
         self.deposits.store_paid_interest(index, &corrected);
         self.refresh_uncompounded_interest(index);
         balance_changes
@@ -101,7 +104,7 @@ impl Book {
     ) {
         let (booked_on, today) = (self.spending_day(paid_at), self.loans.today());
         let paid_on = self.deposits.specified_value_date(index, payment).unwrap_or(booked_on);
-        let opened_on = day(self.deposits.record(index).opened_on);
+        let opened_on = day_from_number(self.deposits.record(index).opened_on);
         // A payment booked before the deposit was opened is not part of its history, and one with a future
         // value date has not been counted yet.
         if paid_at.is_zero() || booked_on < opened_on || paid_on > today || self.deposits.is_term(index) {
@@ -109,7 +112,7 @@ impl Book {
         }
         let Some(paid) = self.deposits.paid_interest(index) else { return };
         let reversal = TakenBack { paid_on: paid_on.max(opened_on), back_on: today, amount };
-        let paid = paid.reverse(self.value_dated_balance(index), payment.get(), reversal);
+        let paid = paid.with_payment_reversed(self.value_dated_balance(index), payment.get(), reversal);
         self.deposits.store_paid_interest(index, &paid);
         self.refresh_uncompounded_interest(index);
     }

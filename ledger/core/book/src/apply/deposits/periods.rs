@@ -9,7 +9,7 @@ use crate::agreement::status::AgreementStatus as Status;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, year_month_number};
-use crate::deposit::register::{DepositRecord, FLAG_MONTH_CHARGED, day};
+use crate::deposit::register::{DepositRecord, FLAG_MONTH_CHARGED, day_from_number};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp};
 use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PeriodEnd};
@@ -46,7 +46,7 @@ pub(super) fn day_before(day: Day) -> Day {
 impl DepositRecord {
     /// Returns the last month for which the monthly fee was charged when the deposit was closed, if any.
     pub(crate) fn charged_month(&self) -> Option<i32> {
-        let last = day_before(day(self.from)).max(day(self.opened_on));
+        let last = day_before(day_from_number(self.from)).max(day_from_number(self.opened_on));
         (self.state & FLAG_MONTH_CHARGED != 0).then(|| year_month_number(last))
     }
 }
@@ -61,12 +61,12 @@ impl Book {
         ends_on: Option<Day>,
     ) -> Option<UnpostedInterestPeriod> {
         let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
-        let (newest, _) = self.deposits.product(id)?;
-        let in_force_since = |version| self.deposits.details.effective_on(version);
+        let (newest, _) = self.deposits.current_product_version(id)?;
+        let in_force_since = |version| self.deposits.details.version_effective_date(version);
         if !self.behaviour().uses_product_version_of_period() || in_force_since(newest) <= from {
             return self.period_under_version(newest, index, from, ends_on).0;
         }
-        let savings = self.deposits.versions_of(id).filter(|(_, product)| product.terms.term.is_none());
+        let savings = self.deposits.product_versions(id).filter(|(_, product)| product.terms.term.is_none());
         let versions: Vec<u32> = savings.map(|(version, _)| version).collect();
         let (mut period, mut last) = (None, Day::MAX);
         for version in versions.into_iter().rev() {
@@ -89,7 +89,9 @@ impl Book {
         ends_on: Option<Day>,
     ) -> (Option<UnpostedInterestPeriod>, Day) {
         let terms = &self.deposits.product_version_at(version).terms;
-        let end = self.running_deposit(terms, day(self.deposits.record(index).opened_on)).end_after(from);
+        let end = self
+            .running_deposit(terms, day_from_number(self.deposits.record(index).opened_on))
+            .end_after(from);
         let end = end.filter(|end| ends_on.is_none_or(|ends_on| end.to <= ends_on));
         let Some(to) = end.map(|end| end.to).or(ends_on) else { return (None, Day::MAX) };
         // If a single rate applies to the period, it is the rate on the day the account is closed.
@@ -112,7 +114,8 @@ impl Book {
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
         let periodic_charges = self.periodic_charges(index, product, (from, to)).saturating_add(overdrawn);
-        let running = self.running_deposit(&product.terms, day(self.deposits.record(index).opened_on));
+        let running =
+            self.running_deposit(&product.terms, day_from_number(self.deposits.record(index).opened_on));
         let is_complete = period.end.is_some();
         let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
@@ -140,7 +143,7 @@ impl Book {
         if product.charges == Charges::default() {
             return Amount::ZERO;
         }
-        let opened_on = day(record.opened_on);
+        let opened_on = day_from_number(record.opened_on);
         let is_first = from <= opened_on;
         // Count each month that starts in the period, plus the rest of the opening month unless it was
         // already charged.
@@ -150,14 +153,14 @@ impl Book {
             is_first && opened_on.ymd().2 > 1 && record.state & FLAG_MONTH_CHARGED == 0;
         let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
         let counts_by_month = self.behaviour().counts_free_payments_by_month();
-        let payments = if from > day(record.from) {
+        let payments = if from > day_from_number(record.from) {
             0
         } else if counts_by_month {
             record.charged_payments().0
         } else {
             product.charges.chargeable_payments(months, record.payments)
         };
-        product.charges.for_period(is_first, months, payments)
+        product.charges.total_for_period(is_first, months, payments)
     }
 
     /// Settles a savings period that has ended. Returns `false` if the account rejects the posting.
@@ -169,7 +172,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> bool {
         let behaviour = self.behaviour();
-        let period = self.open_period(index, day(self.deposits.record(index).from), None);
+        let period = self.open_period(index, day_from_number(self.deposits.record(index).from), None);
         let Some((period, end)) = period.and_then(|period| Some((period, period.end?))) else { return true };
         if behaviour.uses_product_version_of_period() && end.booked_on >= next_day {
             // Under the current terms, the period ends later than under the terms of its first day.
@@ -177,7 +180,7 @@ impl Book {
         }
         let balances = self.deposit_balances(index);
         // Always empty before behaviour version 5.
-        let mut charged = self.deposits.details.overdrawn(index);
+        let mut charged = self.deposits.details.overdrawn_days(index);
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
         {
             Ok(interest_and_charges) => interest_and_charges,
@@ -191,7 +194,7 @@ impl Book {
             self.deposits.details.record_overdrawn(index, charged);
         }
         let first_needed_day = self.first_balance_day_needed(period.version, end.to);
-        let (uncompounded, net) = (self.deposits.record(index).idle, due.net());
+        let (uncompounded, net) = (self.deposits.record(index).idle, due.net_amount());
         if behaviour.compounds_from_period_end() && end.compounds {
             // The interest compounds from the first day of the next period, however late it is booked.
             let today = self.loans.today();
@@ -202,7 +205,7 @@ impl Book {
             );
         }
         if behaviour.excludes_overdrafts_from_backdated_interest() {
-            let from = day(self.deposits.record(index).from);
+            let from = day_from_number(self.deposits.record(index).from);
             self.deposits.details.past_overdrafts.record_days(index, &balances, (from, end.to));
         }
         let record = self.deposits.record_mut(index);
@@ -271,14 +274,15 @@ impl Book {
         self.refresh_uncompounded_interest(index);
         let (record, mut balances) = (*self.deposits.record(index), self.deposit_balances(index));
         let (mut due, mut periodic_charges, mut from) =
-            (DepositAmountsToPost::default(), Amount::ZERO, day(record.from));
-        let (mut charged, mut awaiting_compounding) = (self.deposits.details.overdrawn(index), record.idle);
+            (DepositAmountsToPost::default(), Amount::ZERO, day_from_number(record.from));
+        let (mut charged, mut awaiting_compounding) =
+            (self.deposits.details.overdrawn_days(index), record.idle);
         let version = loop {
             let period = self.closing_period(index, from, today);
             let (period_due, period_charges) =
                 self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
             (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
-            awaiting_compounding = awaiting_compounding.saturating_add(period_due.net());
+            awaiting_compounding = awaiting_compounding.saturating_add(period_due.net_amount());
             if period.end.is_some_and(|end| end.compounds) && self.behaviour().compounds_from_period_end() {
                 // Interest that could not be posted in time compounds from the end of its period, whether it
                 // is positive or negative.
@@ -307,7 +311,7 @@ impl Book {
         if self.behaviour().uses_product_version_of_period() {
             return self.open_period(index, from, Some(today)).unwrap_or(remainder);
         }
-        let newest = self.deposits.product(self.deposits.product_version_at(version).id);
+        let newest = self.deposits.current_product_version(self.deposits.product_version_at(version).id);
         let newest = newest.filter(|_| self.behaviour() >= Behaviour::FOURTH);
         UnpostedInterestPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
@@ -315,7 +319,7 @@ impl Book {
     /// Returns the [`FLAG_MONTH_CHARGED`] flag if the fee for the month of a deposit's last day has been charged.
     pub(super) fn month_charged_flag_at_close(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
-        let opened_on = day(record.opened_on);
+        let opened_on = day_from_number(record.opened_on);
         let is_charged = !self.deposits.product_version_at(record.version).charges.monthly.is_zero();
         let is_opening_month = year_month_number(day_before(today)) <= year_month_number(opened_on);
         if today > opened_on && is_charged {
@@ -330,8 +334,10 @@ impl Book {
     /// Returns the flag that shows whether a previous product already charged the account for the month in
     /// which it becomes a deposit again.
     pub(super) fn month_charged_flag_at_reopening(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
-        let before =
-            self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
+        let before = self
+            .deposits
+            .index_of_account(slot)
+            .and_then(|index| self.deposits.record(index).charged_month());
         if before == Some(year_month_number(on)) { FLAG_MONTH_CHARGED } else { 0 }
     }
 }

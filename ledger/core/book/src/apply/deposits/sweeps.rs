@@ -18,7 +18,7 @@ impl Book {
     pub(crate) fn set_sweep(&mut self, account_id: AccountId, sweep: Sweep) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let is_open = |deposit_index: &u32| self.deposits.record(*deposit_index).is_open();
-        let Some(deposit_index) = self.deposits.of_account(slot).filter(is_open) else {
+        let Some(deposit_index) = self.deposits.index_of_account(slot).filter(is_open) else {
             return Status::DepositNotFound;
         };
         if sweep.is_invalid() {
@@ -49,7 +49,7 @@ impl Book {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let swept_deposit = self
             .deposits
-            .of_account(slot)
+            .index_of_account(slot)
             .filter(|deposit_index| self.deposits.sweeps.get(*deposit_index).is_some());
         let Some(deposit_index) = swept_deposit else { return Status::SweepNotFound };
         self.deposits.sweeps.remove(deposit_index);
@@ -83,7 +83,7 @@ impl Book {
                 starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
             if !self.deposits.record(agreement.to).is_open() {
                 self.deposits.sweeps.remove(deposit_index);
-            } else if self.sweep(deposit_index, &agreement, timestamp, prefetch) {
+            } else if self.sweep_account(deposit_index, &agreement, timestamp, prefetch) {
                 self.deposits.sweeps.mark_changed(deposit_index, starting_day);
             }
         }
@@ -111,7 +111,7 @@ impl Book {
 
     /// Sweeps one account. Returns whether it is still below its floor, since the savings account may have
     /// more funds tomorrow.
-    fn sweep(
+    fn sweep_account(
         &mut self,
         deposit_index: u32,
         agreement: &SweepEntry,
@@ -166,7 +166,7 @@ impl Book {
 
     /// Returns the end-of-day sweep configured for an account.
     pub fn sweep_of(&self, account_id: AccountId) -> Option<Sweep> {
-        let deposit_index = self.deposits.of_account(self.accounts.slot_of(account_id)?)?;
+        let deposit_index = self.deposits.index_of_account(self.accounts.slot_of(account_id)?)?;
         self.deposits.sweeps.get(deposit_index).copied()
     }
 }

@@ -25,7 +25,7 @@ use crate::bank_ids::is_bank_id;
 use crate::book::Book;
 use crate::clearing::{POSTING_STEPS, step_id};
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
-use crate::deposit::register::{balance, day};
+use crate::deposit::register::{day_from_number, holder_balance};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp, TransferId};
 use crate::reversal::returned_payment;
@@ -84,7 +84,8 @@ impl Book {
         let steps = if finds_steps { &POSTING_STEPS[..] } else { &[] };
         let voids = if finds_steps { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
         let ids = core::iter::once(transfer_id).chain(steps.iter().map(|step| step_id(transfer_id, *step)));
-        let mut transfer_record = ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.record(id)));
+        let mut transfer_record =
+            ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.find_record(id)));
         let transfer_record = transfer_record.find(|transfer_record| {
             let involves_account =
                 [transfer_record.credit_account_id, transfer_record.debit_account_id].contains(&account_id);
@@ -107,7 +108,7 @@ impl Book {
         let Some(slot) = self.accounts.slot_of(operation.account_id) else { return Status::AccountNotFound };
         let open = self
             .deposits
-            .of_account(slot)
+            .index_of_account(slot)
             .filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
         let Some(deposit_index) = open else { return Status::DepositNotFound };
         let movement_change = self.posted_movement(operation.account_id, transfer_id, prefetch);
@@ -116,7 +117,7 @@ impl Book {
         };
         let transfer_id = transfer_record.id;
         let record = *self.deposits.record(deposit_index);
-        let (opened_on, from) = (day(record.opened_on), day(record.from));
+        let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.from));
         let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
         if self.behaviour().fixes_value_dates_of_bank_postings() && is_bank_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
@@ -152,7 +153,7 @@ impl Book {
         }
         if self.deposits.product_version_at(record.version).terms.compounding != Compounding::None {
             // Interest that was overpaid or underpaid has itself earned interest since then.
-            self.deposits.adjust_past_balances(deposit_index, (from, today), due.net());
+            self.deposits.adjust_past_balances(deposit_index, (from, today), due.net_amount());
         } else if let Some(paid) = self.deposits.paid_interest(deposit_index) {
             // Recalculate the interest part of the balance from the amounts valued on each day.
             let delta =
@@ -163,7 +164,7 @@ impl Book {
             }
         } else {
             let record = self.deposits.record_mut(deposit_index);
-            record.idle = record.idle.saturating_add(due.net());
+            record.idle = record.idle.saturating_add(due.net_amount());
         }
         let (delta, days) = movement_change.balance_delta();
         self.deposits.adjust_past_balances(deposit_index, days, delta);
@@ -185,7 +186,8 @@ impl Book {
         specified: Option<Correction>,
     ) -> Result<(DepositAmountsToPost, Vec<(Day, i128)>), Status> {
         let record = self.deposits.record(movement_change.deposit_index);
-        let (current, from) = (&self.deposits.product_version_at(record.version).terms, day(record.from));
+        let (current, from) =
+            (&self.deposits.product_version_at(record.version).terms, day_from_number(record.from));
         let (_, (first, _)) = movement_change.balance_delta();
         if current.term.is_some() || first >= from {
             return Ok((DepositAmountsToPost::default(), Vec::new()));
@@ -240,8 +242,9 @@ impl Book {
         };
         let calculated_net = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
         // Attribute the rest of the specified correction to the last posting.
-        let last = self.running_deposit(terms, day(record.opened_on)).end_after(day_before(from));
-        posted.push((last.map_or(from, |end| end.booked_on), due.net().saturating_sub(calculated_net)));
+        let last = self.running_deposit(terms, day_from_number(record.opened_on)).end_after(day_before(from));
+        posted
+            .push((last.map_or(from, |end| end.booked_on), due.net_amount().saturating_sub(calculated_net)));
         Ok((due, posted))
     }
 
@@ -249,7 +252,8 @@ impl Book {
     /// `None` if those versions differ in more than their rates.
     fn terms_of_posted_periods(&self, index: u32, first: Day) -> Option<DepositTerms> {
         let record = self.deposits.record(index);
-        let (current, end) = (&self.deposits.product_version_at(record.version).terms, day(record.from));
+        let (current, end) =
+            (&self.deposits.product_version_at(record.version).terms, day_from_number(record.from));
         let mut terms = current.clone();
         let (mut from, mut previous) = (first, None);
         while from < end && self.behaviour().backdates_at_rates_of_each_period() {
@@ -284,16 +288,16 @@ impl Book {
         (movement_change, paid): (&ValueDateMove, &NonEarningInterestState),
     ) -> Result<Vec<InterestPosting>, DepositStatus> {
         let balance = self.value_dated_balance(movement_change.deposit_index);
-        let opened_on = day(self.deposits.record(movement_change.deposit_index).opened_on);
+        let opened_on = day_from_number(self.deposits.record(movement_change.deposit_index).opened_on);
         let lines = |paid: &NonEarningInterestState| {
-            let movements = paid.movements(balance).filter(|movement| movement.on < from).collect();
+            let movements = paid.net_movements(balance).filter(|movement| movement.on < from).collect();
             // The ledger does not record which withdrawals from savings were made with notice.
             let terms = DepositTerms { early: None, ..terms.clone() };
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
             interest_on_balance(&deposit, &paid.reversals())
         };
         let (corrected, _) =
-            paid.corrected(balance, &movement_change.to_change(paid, self.loans.today()), &[]);
+            paid.with_value_date_change(balance, &movement_change.to_change(paid, self.loans.today()), &[]);
         let (before, mut lines) = (lines(paid)?, lines(&corrected)?);
         lines.extend(before.into_iter().map(|line| {
             let amount = line.amount.saturating_neg();
@@ -307,7 +311,7 @@ impl Book {
     pub(crate) fn activate_future_dated(&mut self, start: Day) {
         while let Some((deposit_index, transfer)) = self.deposits.details.next_future_valued(start) {
             self.remove_from_accruals(deposit_index);
-            let balance = balance(self.accounts.get(self.deposits.record(deposit_index).account));
+            let balance = holder_balance(self.accounts.get(self.deposits.record(deposit_index).account));
             self.deposits.record_closing_balance(deposit_index, balance, start);
             self.deposits.details.set_future_value_date(deposit_index, transfer, None);
         }
@@ -330,7 +334,7 @@ impl Book {
             movements.push(movement(end, magnitude.saturating_neg()));
         }
         // The part of the amount that only changes an overdraft earns nothing.
-        for range in self.deposits.details.past_overdrafts.of(movement_change.deposit_index) {
+        for range in self.deposits.details.past_overdrafts.ranges_of(movement_change.deposit_index) {
             let (range_from, range_to) = (range.from.max(first), range.to.min(end));
             let earning = range.balance.saturating_add(amount).max(0);
             let excluded = magnitude.saturating_sub(earning);

@@ -161,7 +161,8 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        let earned = |versions: &ProductVersions| versions.accruals.as_of(day) - versions.accruals.posted;
+        let earned =
+            |versions: &ProductVersions| versions.accruals.accrued_as_of(day) - versions.accruals.posted;
         let changes: Vec<(ProductId, Money)> = (self.loans.products.iter())
             .map(|(id, versions)| (*id, earned(versions)))
             .filter(|(_, change)| !change.is_zero())
@@ -238,10 +239,10 @@ impl Book {
     fn roll_loan_forward(&mut self, slot: LoanSlot, day: Day) -> Position {
         let Self { loans, accounts, .. } = self;
         if let Some(mut run) = loans.register.compact_loan(slot) {
-            let (before, earned_before) = (run.control_account_position(), run.unbilled());
+            let (before, earned_before) = (run.control_account_position(), run.unbilled_accrual());
             run.advance_to(day);
             let change = run.control_account_position().since(&before);
-            let (compact, wakes_on, earns) = (run.compact, run.next_change(), run.unbilled());
+            let (compact, wakes_on, earns) = (run.compact, run.next_change(), run.unbilled_accrual());
             loans.store_compact(slot, (&compact, wakes_on), &change, (&earned_before, &earns), accounts);
             return change;
         }
@@ -264,13 +265,13 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let agreement = self.loans.register.agreement(slot);
-        let product = self.loans.version(agreement.product_id, agreement.version);
+        let product = self.loans.product_at_version(agreement.product_id, agreement.version);
         if !product.collects {
             return;
         }
         let in_full = product.collects_in_full;
         let Some(yesterday) = day.plus_days(-1) else { return };
-        let available = self.spendable_amount(self.loans.register.account(slot));
+        let available = self.spendable_amount(self.loans.register.account_slot(slot));
         if !available.is_positive() {
             return;
         }
@@ -306,7 +307,8 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let agreement = self.loans.register.agreement(slot);
-        let Some(days_max) = self.loans.version(agreement.product_id, agreement.version).write_off_days
+        let Some(days_max) =
+            self.loans.product_at_version(agreement.product_id, agreement.version).write_off_days
         else {
             return;
         };

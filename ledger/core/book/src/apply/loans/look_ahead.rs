@@ -7,7 +7,7 @@
 
 use crate::book::Book;
 use crate::loan::order::{LoanAction, LoanOrder, Opening};
-use crate::loan::register::{Borrower, LoanSlot, customer};
+use crate::loan::register::{BorrowerKey, LoanSlot, customer_id_of};
 use crate::quantity::TransferId;
 use crate::slots::hash_of;
 
@@ -28,7 +28,7 @@ impl Book {
                 let Opening { product_id, account_id, .. } = **opening;
                 register
                     .borrowers
-                    .prefetch_index_entry(Borrower { product_id, customer: customer(account_id) });
+                    .prefetch_index_entry(BorrowerKey { product_id, customer: customer_id_of(account_id) });
                 accounts.prefetch_index_entry(hash_of(account_id.get()));
             }
         }

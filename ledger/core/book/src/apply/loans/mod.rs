@@ -22,7 +22,7 @@ use crate::loan::product_status::ProductStatus;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
-use crate::plan::loan::{CompactLoanTarget, LoanPlan, LoanPlanner, RegisterUpdate, Rejection};
+use crate::plan::loan::{CompactLoanTarget, LoanPlan, LoanPlanner, LoanRejection, RegisterUpdate};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_terms::Day;
@@ -41,7 +41,7 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> LoanReply {
-        if let Some(operations) = LoanOrderDecoder::of(body) {
+        if let Some(operations) = LoanOrderDecoder::from_body(body) {
             return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
         }
         match LoanCommand::decode(body).expect(DECODE_INVARIANT) {
@@ -171,7 +171,7 @@ impl Book {
         if *amount != DUE {
             return;
         }
-        if let Some(event) = self.loans.register.events.find(operation.id) {
+        if let Some(event) = self.loans.register.events.find_slot(operation.id) {
             *amount = self.loans.register.order_at(event, &self.accounts).act.amount().unwrap_or_default();
             return;
         }
@@ -184,8 +184,8 @@ impl Book {
         };
         let due = self.due_through(slot, on);
         let agreement = self.loans.register.agreement(slot);
-        let in_full = self.loans.version(agreement.product_id, agreement.version).collects_in_full;
-        let borrower_slot = Some(self.loans.register.account(slot)).filter(|_| account_id.is_zero());
+        let in_full = self.loans.product_at_version(agreement.product_id, agreement.version).collects_in_full;
+        let borrower_slot = Some(self.loans.register.account_slot(slot)).filter(|_| account_id.is_zero());
         let payer = borrower_slot.or_else(|| self.accounts.slot_of(*account_id));
         let available = payer.map_or(due, |payer| self.spendable_amount(payer));
         let is_partial = !in_full && available.is_positive() && available < due;
@@ -288,7 +288,7 @@ impl Book {
             RegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
                 let existing = loans.register.slot_of(loan.id);
                 let slot = existing.unwrap_or_else(|| loans.open(operation, accounts));
-                if let Some(event) = reverses.and_then(|event| loans.register.events.find(event)) {
+                if let Some(event) = reverses.and_then(|event| loans.register.events.find_slot(event)) {
                     loans.register.events.mark_reversed(event);
                 }
                 loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
@@ -325,6 +325,6 @@ pub(super) fn accrued_interest_change(interest: Money) -> Position {
     position
 }
 
-fn rejected_outcome((status, timestamp): Rejection, now: Timestamp) -> Outcome<LoanStatus> {
+fn rejected_outcome((status, timestamp): LoanRejection, now: Timestamp) -> Outcome<LoanStatus> {
     Outcome { timestamp: timestamp.unwrap_or(now), status }
 }

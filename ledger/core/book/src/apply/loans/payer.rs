@@ -11,7 +11,7 @@ use crate::book::Book;
 use crate::loan::codes::CONTROL_CODE;
 use crate::loan::control::{Role, control_account};
 use crate::loan::order::{LoanAction, LoanOrder};
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::plan::loan::LoanPlan;
 use crate::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
@@ -48,13 +48,13 @@ impl Book {
         let (payer, moved) = plan.external.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);
         let is_restricted = account.flags.contains(AccountFlags::AGREED)
-            || self.purposes.customers.restriction(account.id).is_some();
+            || self.purposes.customers.restricted_state(account.id).is_some();
         if !is_restricted || !self.behaviour().counts_voluntary_repayments_as_payments() {
             return None;
         }
         let loan = self.loans.register.slot_of(operation.loan_id)?;
-        let borrower = self.accounts.get(self.loans.register.account(loan)).id;
-        let is_for_own_loan = customer(borrower) == customer(account.id);
+        let borrower = self.accounts.get(self.loans.register.account_slot(loan)).id;
+        let is_for_own_loan = customer_id_of(borrower) == customer_id_of(account.id);
         let voluntary = if !is_for_own_loan {
             moved
         } else if matches!(operation.act, LoanAction::Recover { .. }) {
@@ -82,7 +82,7 @@ impl Book {
     ) -> Option<CreateTransferStatus> {
         let view = PlanningView { book: self, prefetch, overlay: None };
         // A permanently rejected id returns its original rejection, even if the payment would now be allowed.
-        if view.record(TransferId::new(id)).is_some() {
+        if view.find_record(TransferId::new(id)).is_some() {
             return None;
         }
         let code = Code::new(CONTROL_CODE.saturating_add(u16::from(Role::Principal.number())));
@@ -109,7 +109,7 @@ impl Book {
     ) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
         let view = PlanningView { book: self, prefetch, overlay: None };
-        let Some(paid) = view.record(TransferId::new(event_id)).copied() else { return };
+        let Some(paid) = view.find_record(TransferId::new(event_id)).copied() else { return };
         let Some(slot) = self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)
         else {
             return;

@@ -117,7 +117,7 @@ impl Book {
             return false;
         }
         let view = PlanningView { book: self, prefetch, overlay: None };
-        if chain.tags.first_id.is_some_and(|id| view.record(TransferId::new(id)).is_some()) {
+        if chain.tags.first_id.is_some_and(|id| view.find_record(TransferId::new(id)).is_some()) {
             return false;
         }
         external.is_none_or(|(slot, money)| self.account_accepts_posting(slot, money))
@@ -150,16 +150,16 @@ impl Book {
 
     fn post_directly(&mut self, chain: &PostingTransferChain<'_>, last: Timestamp, prefetch: &Prefetch) {
         if cfg!(debug_assertions) {
-            let transfers = chain.transfers(self);
+            let transfers = chain.build_transfers(self);
             let planned = plan_as_one_chain::<InternalTransferBatch>(self, &transfers, last, prefetch);
             let planned = planned.map(|plans| plans.iter().map(compared_fields).collect());
             let direct: Vec<_> =
-                (0..chain.legs.len()).map(|index| compared_fields(&chain.plan(self, index))).collect();
+                (0..chain.legs.len()).map(|index| compared_fields(&chain.plan_leg(self, index))).collect();
             assert_eq!(Some(direct), planned, "the fast path and the linked chain produce the same posting");
         }
         for index in 0..chain.legs.len() {
-            let plan = chain.plan(self, index);
-            self.post(&plan);
+            let plan = chain.plan_leg(self, index);
+            self.post_transfer(&plan);
         }
     }
 
@@ -169,7 +169,7 @@ impl Book {
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Result<(), LoanStatus> {
-        let transfers = chain.transfers(self);
+        let transfers = chain.build_transfers(self);
         let outcomes = run::<InternalTransferBatch>(self, &transfers, last, prefetch);
         let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
             !matches!(status, CreateTransferStatus::Created | CreateTransferStatus::LinkedEventFailed)
@@ -200,10 +200,10 @@ struct PostingTransferChain<'a> {
 
 impl PostingTransferChain<'_> {
     /// Builds one of the transfers, without a timestamp.
-    fn transfer(&self, book: &Book, index: usize) -> Transfer {
+    fn build_transfer(&self, book: &Book, index: usize) -> Transfer {
         let Self { legs, tags, ledger, .. } = *self;
         let leg = &legs[index];
-        let generated_id = bank_generated_transfer_id(self.timestamp(index));
+        let generated_id = bank_generated_transfer_id(self.leg_timestamp(index));
         let is_last = index.saturating_add(1) == legs.len();
         Transfer {
             id: tags.first_id.filter(|_| index == 0).map_or(generated_id, TransferId::new),
@@ -220,22 +220,22 @@ impl PostingTransferChain<'_> {
         }
     }
 
-    fn timestamp(&self, index: usize) -> Timestamp {
+    fn leg_timestamp(&self, index: usize) -> Timestamp {
         Timestamp::new(self.first.saturating_add(u64::try_from(index).unwrap_or(u64::MAX)))
     }
 
-    fn transfers(&self, book: &Book) -> Vec<Transfer> {
-        (0..self.legs.len()).map(|index| self.transfer(book, index)).collect()
+    fn build_transfers(&self, book: &Book) -> Vec<Transfer> {
+        (0..self.legs.len()).map(|index| self.build_transfer(book, index)).collect()
     }
 
     /// Builds the plan for posting one of the transfers.
-    fn plan(&self, book: &Book, index: usize) -> TransferPlan {
+    fn plan_leg(&self, book: &Book, index: usize) -> TransferPlan {
         let leg = &self.legs[index];
         TransferPlan {
-            record: Transfer { timestamp: self.timestamp(index), ..self.transfer(book, index) },
+            record: Transfer { timestamp: self.leg_timestamp(index), ..self.build_transfer(book, index) },
             debit: leg.debit,
             credit: leg.credit,
-            chain: self.timestamp(0),
+            chain: self.leg_timestamp(0),
             effect: BalanceEffect::Post,
             spending: SpendingKind::Exempt(Timestamp::ZERO),
         }

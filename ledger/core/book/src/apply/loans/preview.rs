@@ -28,7 +28,8 @@ impl Book {
         if !loans.holds(loan_id) {
             return Err(LoanStatus::LoanNotFound);
         }
-        let unused = (FIRST_PREVIEW_EVENT_ID..u128::MAX).find(|id| loans.register.events.find(*id).is_none());
+        let unused =
+            (FIRST_PREVIEW_EVENT_ID..u128::MAX).find(|id| loans.register.events.find_slot(*id).is_none());
         let operation = LoanOrder {
             id: unused.unwrap_or(FIRST_PREVIEW_EVENT_ID),
             loan_id,

@@ -6,7 +6,7 @@ use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice};
 use crate::loan::product::ProductId;
-use crate::loan::register::{Borrower, customer};
+use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::microfinance::view::TakingsSummary;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,21 +63,22 @@ fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsSummary) {
     }
 }
 
-fn product_in(portfolio: &mut Portfolio, id: ProductId) -> &mut ProductPortfolio {
+fn product_portfolio_mut(portfolio: &mut Portfolio, id: ProductId) -> &mut ProductPortfolio {
     let index = portfolio.products.binary_search_by_key(&id, |product| product.product_id);
     &mut portfolio.products[index.expect("a loan's product is in the portfolio")]
 }
 
 impl Book {
     /// Adds the takings loans and the provision relief to the portfolio of the ordinary loans.
-    pub(crate) fn with_microfinance(&self, mut portfolio: Portfolio) -> Portfolio {
+    pub(crate) fn add_microfinance_totals(&self, mut portfolio: Portfolio) -> Portfolio {
         let mut counted = BTreeSet::new();
         for loan in self.takings_loans() {
-            let product = product_in(&mut portfolio, loan.product_id);
+            let product = product_portfolio_mut(&mut portfolio, loan.product_id);
             add_takings_loan(product, &loan);
-            let borrower = Borrower { product_id: loan.product_id, customer: customer(loan.account_id) };
+            let borrower =
+                BorrowerKey { product_id: loan.product_id, customer: customer_id_of(loan.account_id) };
             if loan.principal.is_positive()
-                && self.loans.register.owed_by(borrower, &self.accounts).is_none()
+                && self.loans.register.principal_owed_by(borrower, &self.accounts).is_none()
                 && counted.insert((borrower.product_id, borrower.customer))
             {
                 product.borrowers = product.borrowers.saturating_add(1);
@@ -91,7 +92,7 @@ impl Book {
                 .secured_loan_summary(*id)
                 .map_or((0, Class::Normal, 1, false), |loan| loan.classification);
             let relief = Slice { provision: -security.relief, ..Slice::default() };
-            add_to_slices(product_in(&mut portfolio, security.product_id), classification, relief);
+            add_to_slices(product_portfolio_mut(&mut portfolio, security.product_id), classification, relief);
         }
         portfolio
     }
@@ -106,10 +107,13 @@ impl Book {
             let mut expected = loan.clone();
             expected.update_fee_and_provision(
                 loan.as_of,
-                &self.loans.version(loan.product_id, loan.product_version).classes,
+                &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
             );
             let paid: Money = loan.periods.iter().map(|paid| paid.amount).sum();
-            if paid != loan.repaid || loan.owed() < Money::ZERO || expected.position() != loan.position() {
+            if paid != loan.repaid
+                || loan.amount_owed() < Money::ZERO
+                || expected.position() != loan.position()
+            {
                 errors
                     .push(format!("takings loan {}: posted position does not match its repayments", loan.id));
             }

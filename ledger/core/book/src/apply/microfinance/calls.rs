@@ -54,10 +54,10 @@ impl Book {
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
-        let link = loan.link(guarantor, PartyRole::Guarantor);
+        let link = loan.security_link(guarantor, PartyRole::Guarantor);
         let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
         let callable = self.callable_amount(guarantor, loan.id, liability)
-            - self.microfinance.remote.state(&link).called;
+            - self.microfinance.remote.link_state(&link).called;
         let amount = self.uncalled_arrears(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
         self.call_party(&loan, (link, amount), context)
@@ -70,10 +70,10 @@ impl Book {
     ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let leader = self.microfinance.secured.get(&loan.id).and_then(|security| security.group);
-        let members = self.microfinance.members_of(leader.ok_or(Status::GroupNotFound)?);
+        let members = self.microfinance.group_members_of(leader.ok_or(Status::GroupNotFound)?);
         let funds_of = |member: &AccountId| {
-            let link = loan.link(*member, PartyRole::Member);
-            let state = self.microfinance.remote.state(&link);
+            let link = loan.security_link(*member, PartyRole::Member);
+            let state = self.microfinance.remote.link_state(&link);
             let remote = (state.available.unwrap_or_default() - state.called).or_zero();
             (self.accounts.slot_of(*member).map_or(remote, |slot| self.free_funds(slot, Money::ZERO)), link)
         };

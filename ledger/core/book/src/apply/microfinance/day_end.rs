@@ -39,7 +39,7 @@ impl Book {
 
     fn roll_takings_loan(&mut self, key: TakingsLoanKey, day: Day, after: Timestamp) -> Timestamp {
         if !self.accounts.serves(self.accounts.get(key.0).id) {
-            self.microfinance.unschedule(key);
+            self.microfinance.unschedule_day_end(key);
             return after;
         }
         let amount = self.microfinance.loan(key).arrears(day).0.min(self.free_funds(key.0, Money::ZERO));
@@ -53,7 +53,7 @@ impl Book {
         });
         let loan = self.microfinance.loan(key);
         let (id, (overdue, days_past_due)) = (loan.id, loan.arrears(day));
-        let days_max = self.loans.version(loan.product_id, loan.product_version).write_off_days;
+        let days_max = self.loans.product_at_version(loan.product_id, loan.product_version).write_off_days;
         if overdue.is_positive() && days_max.is_some_and(|days| days_past_due >= u32::from(days)) {
             last = self.post_takings_write_off(key, day, last);
         }
@@ -78,8 +78,9 @@ impl Book {
 
     /// Removes a borrower's takings loans and provision relief from the day-end until their next change.
     pub(crate) fn quarantine_borrower(&mut self, slot: AccountSlot) {
-        for index in 0..self.microfinance.account(slot).map_or(0, |account| account.loans.len()) {
-            self.microfinance.unschedule((slot, index));
+        for index in 0..self.microfinance.find_takings_account(slot).map_or(0, |account| account.loans.len())
+        {
+            self.microfinance.unschedule_day_end((slot, index));
         }
         let (borrower, secured) = (self.accounts.get(slot).id, &self.microfinance.secured);
         let is_other = |id: &LoanId| secured.get(id).is_none_or(|security| security.borrower != borrower);

@@ -6,7 +6,7 @@ use super::{OperationResult, require};
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
 use crate::loan::order::LoanId;
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::security::JointLiabilityGroup;
 use crate::quantity::{AccountId, LedgerCode};
@@ -31,7 +31,7 @@ impl Book {
     ) -> Result<(), Status> {
         let slot = self.eligible_account(member).ok();
         slot.filter(|slot| self.accounts.get(*slot).ledger == ledger).ok_or(Status::MemberNotFound)?;
-        let is_free = self.microfinance.leader_of(member).is_none_or(|other| other == leader);
+        let is_free = self.microfinance.group_leader_of(member).is_none_or(|other| other == leader);
         if is_free { Ok(()) } else { Err(Status::MemberIsInAGroup) }
     }
 
@@ -49,14 +49,14 @@ impl Book {
         let ledger = self.accounts.get(self.eligible_account(leader)?).ledger;
         let members: Vec<AccountId> =
             if others.is_empty() { Vec::new() } else { [leader].iter().chain(others).copied().collect() };
-        let previous = self.microfinance.members_of(leader).to_vec();
+        let previous = self.microfinance.group_members_of(leader).to_vec();
         require(previous != members, AgreementStatus::Exists)?;
         let mut customers = BTreeSet::new();
         for member in &members {
             if !self.is_confirmed_remote(*member) {
                 self.check_member(leader, *member, ledger)?;
             }
-            require(customers.insert(customer(*member)), Status::MemberIsInAGroup)?;
+            require(customers.insert(customer_id_of(*member)), Status::MemberIsInAGroup)?;
         }
         if previous.iter().any(|member| !members.contains(member)) {
             self.check_group_is_repaid(leader)?;
@@ -93,7 +93,7 @@ impl Book {
 
     pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
-        let leader = self.microfinance.leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
+        let leader = self.microfinance.group_leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
         let is_secured = self.microfinance.secured.get(&loan.id).is_some_and(|one| one.group.is_some());
         require(!is_secured, AgreementStatus::Exists)?;
         require(loan.debt.is_positive(), Status::NothingOwed)?;

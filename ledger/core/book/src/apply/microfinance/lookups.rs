@@ -39,7 +39,7 @@ pub(super) struct SecuredLoanSummary {
 
 impl SecuredLoanSummary {
     /// Returns the link between this loan and a party.
-    pub(super) const fn link(&self, party: AccountId, role: PartyRole) -> SecurityLink {
+    pub(super) const fn security_link(&self, party: AccountId, role: PartyRole) -> SecurityLink {
         SecurityLink { loan_id: self.id, party, role, borrower: self.account_id, product_id: self.product_id }
     }
 }
@@ -62,7 +62,7 @@ impl Book {
         if !self.accounts.serves(account.id) {
             return None;
         }
-        let classes = &self.loans.version(loan.product_id, loan.product_version).classes;
+        let classes = &self.loans.product_at_version(loan.product_id, loan.product_version).classes;
         let today = self.loans.today().max(loan.as_of);
         let (overdue, days_past_due) = loan.arrears(today);
         let is_written_off = loan.repaid_at_write_off.is_some();
@@ -74,16 +74,16 @@ impl Book {
             disbursed_on: loan.disbursed_on,
             amount: Money::from_minor(loan.terms.amount.get()),
             repaid: loan.repaid,
-            owed: loan.owed(),
-            principal: loan.principal(),
-            overdue: if is_written_off { loan.owed() } else { overdue },
+            owed: loan.amount_owed(),
+            principal: loan.carrying_principal(),
+            overdue: if is_written_off { loan.amount_owed() } else { overdue },
             days_past_due,
             class: if is_written_off { Class::Loss } else { classes.class(days_past_due) },
             stage: if is_written_off { 3 } else { classes.stage(days_past_due) },
             is_non_accrual: classes.is_non_accrual(days_past_due),
             provision: loan.provision,
             lost_principal: is_written_off.then(|| loan.principal_before_write_off()),
-            recovered: loan.recovered(),
+            recovered: loan.recovered_amount(),
             next_due: loan.next_due(today),
         })
     }
@@ -101,7 +101,9 @@ impl Book {
             summary: self.takings_summary(key)?,
             terms: loan.terms,
             fee_earned: loan.fee_earned,
-            written_off: loan.repaid_at_write_off.map_or(Money::ZERO, |repaid| loan.terms.total() - repaid),
+            written_off: loan
+                .repaid_at_write_off
+                .map_or(Money::ZERO, |repaid| loan.terms.total_repayable() - repaid),
             expected_payment: Money::from_minor(loan.amortisation.payment),
             expected_payments: loan.amortisation.payments,
             daily_rate: loan.amortisation.daily_rate(),
@@ -112,7 +114,8 @@ impl Book {
 
     /// Returns an account's takings loans, oldest first.
     pub fn takings_loans_of(&self, account: AccountId) -> Vec<TakingsView> {
-        let account = self.accounts.slot_of(account).and_then(|slot| self.microfinance.account(slot));
+        let account =
+            self.accounts.slot_of(account).and_then(|slot| self.microfinance.find_takings_account(slot));
         account
             .into_iter()
             .flat_map(|account| &account.loans)
@@ -185,7 +188,10 @@ impl Book {
     /// Returns the amount that a party on another shard last reported as available.
     fn reported_available(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
         let LoanSecurity { borrower, product_id, .. } = *self.microfinance.secured.get(&loan_id)?;
-        self.microfinance.remote.state(&SecurityLink { loan_id, party, role, borrower, product_id }).available
+        self.microfinance
+            .remote
+            .link_state(&SecurityLink { loan_id, party, role, borrower, product_id })
+            .available
     }
 
     /// Returns the part of a guarantor's liability that their held savings cover, on whichever shard they are.
@@ -306,13 +312,13 @@ impl Book {
             CollateralView {
                 collateral_id: key.1,
                 kind: item.kind,
-                value: item.value(),
-                pledged: state.pledged(*key),
+                value: item.latest_valuation(),
+                pledged: state.pledged_amount(*key),
                 valuations: item.valuations.clone(),
                 pledges,
             }
         });
-        let members = state.leader_of(account_id).map(|leader| state.members_of(leader).to_vec());
+        let members = state.group_leader_of(account_id).map(|leader| state.group_members_of(leader).to_vec());
         Some(AccountSecurityView {
             account_id,
             ledger: self.accounts.get(slot).ledger,

@@ -85,7 +85,14 @@ impl Book {
                 ..Transfer::default()
             };
             let (debit, credit, spending) = (leg.debit, leg.credit, SpendingKind::Exempt(Timestamp::ZERO));
-            self.post(&TransferPlan { record, debit, credit, chain, effect: BalanceEffect::Post, spending });
+            self.post_transfer(&TransferPlan {
+                record,
+                debit,
+                credit,
+                chain,
+                effect: BalanceEffect::Post,
+                spending,
+            });
         }
         self.leg_buffer = buffer;
         timestamp
@@ -142,7 +149,7 @@ impl Book {
         change(loan);
         loan.update_fee_and_provision(
             details.day,
-            &self.loans.version(loan.product_id, loan.product_version).classes,
+            &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
         );
         let (ids, wakes_on) = ((loan.product_id, loan.id), loan.wakes_on);
         let mut difference = loan.position().since(before);

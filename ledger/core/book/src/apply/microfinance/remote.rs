@@ -84,7 +84,7 @@ impl Book {
             return Some(self.security_inquiries(to, action).unwrap_or_default());
         };
         let reply = match payload {
-            Payload::Outbox(loan_id) => return Some(self.outbox_of(to, *loan_id)),
+            Payload::Outbox(loan_id) => return Some(self.outbox_for_account_and_loan(to, *loan_id)),
             Payload::Inquiry(link, amount) => reply_payload(self.check_party(link, *amount)),
             Payload::ArrearsInquiry(leader) => reply_payload(self.check_group_is_current(*leader)),
             Payload::GroupInquiry { ledger, is_member, has_leavers } => {
@@ -117,9 +117,9 @@ impl Book {
     }
 
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
-    fn outbox_of(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOrder> {
+    fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOrder> {
         let remote = &self.microfinance.remote;
-        let links = remote.unacknowledged.range(SecurityLink::first_of(loan_id)..);
+        let links = remote.unacknowledged.range(SecurityLink::lowest_for_loan(loan_id)..);
         let links = links.take_while(|link| link.loan_id == loan_id);
         let members = remote.outdated_members.range((account, AccountId::ZERO)..);
         let members = members.take_while(|(leader, _)| *leader == account);
@@ -134,13 +134,13 @@ impl Book {
     // After a split, both books have a copy of the outbox. Each sends only the messages of its own customers.
 
     fn request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
-        let payload = Payload::Request(*link, self.microfinance.remote.state(link).request);
+        let payload = Payload::Request(*link, self.microfinance.remote.link_state(link).request);
         self.is_local(link.borrower).then(|| message_delivery_operation(link.borrower, link.party, payload))
     }
 
     fn group_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
         let payload =
-            Payload::Group(self.group_version(leader), self.microfinance.members_of(leader).to_vec());
+            Payload::Group(self.group_version(leader), self.microfinance.group_members_of(leader).to_vec());
         self.is_local(leader).then(|| message_delivery_operation(leader, member, payload))
     }
 

@@ -88,15 +88,17 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         }
         B::preview(overlay, book, plan);
         let is_safe = || book.has_safe_totals(plan.credit) && plan.record.amount.get() < SAFE_TOTAL_MAX;
-        let Some(account) = book.microfinance.account(plan.credit).filter(|_| is_posted(plan) && is_safe())
+        let Some(account) =
+            book.microfinance.find_takings_account(plan.credit).filter(|_| is_posted(plan) && is_safe())
         else {
             return;
         };
         let (planned, may_reopen) = overlay.planned_takings(plan.credit);
-        let loans = account.loans.iter().filter(|loan| may_reopen || loan.owed().is_positive());
-        let share = loans.map(|loan| loan.share_of(&plan.record)).max().unwrap_or_default();
+        let loans = account.loans.iter().filter(|loan| may_reopen || loan.amount_owed().is_positive());
+        let share = loans.map(|loan| loan.share_of_credit(&plan.record)).max().unwrap_or_default();
         // After a refund in the chain, any of the loans may be owed again.
-        let repayment = if may_reopen { share } else { share.min((account.owed() - planned).or_zero()) };
+        let repayment =
+            if may_reopen { share } else { share.min((account.total_owed() - planned).or_zero()) };
         overlay.repay_takings(book, plan.credit, repayment);
     }
 
@@ -111,10 +113,10 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         }
         let output = B::post(book, plan);
         if plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
-            if book.microfinance.account(plan.debit).is_some() {
+            if book.microfinance.find_takings_account(plan.debit).is_some() {
                 book.end_refund_in_flight(plan);
             }
-        } else if book.microfinance.account(plan.credit).is_some() && is_posted(plan) {
+        } else if book.microfinance.find_takings_account(plan.credit).is_some() && is_posted(plan) {
             book.repay_from_sale(plan);
         }
         output
@@ -141,7 +143,7 @@ const fn is_posted(plan: &TransferPlan) -> bool {
 fn plan_refund(view: PlanningView<'_>, transfer: &Transfer) -> Option<(AccountSlot, SaleReversalRefund)> {
     let (book, payment) = (view.book, reversed_payment_id(transfer)?);
     let slot = book.accounts.slot_of(transfer.debit_account_id)?;
-    let account = book.microfinance.account(slot)?;
+    let account = book.microfinance.find_takings_account(slot)?;
     if transfer.flags.intersects(INEXACT_REVERSAL_FLAGS) || !book.has_safe_totals(slot) {
         return None;
     }
@@ -151,8 +153,8 @@ fn plan_refund(view: PlanningView<'_>, transfer: &Transfer) -> Option<(AccountSl
     // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
     let posted = PlanningView { overlay: None, ..view };
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
-    let sale = posted.record(payment).filter(is_credit);
-    let refund = match sale.or_else(|| posted.record(step_id(payment, Step::Leg)).filter(is_credit)) {
+    let sale = posted.find_record(payment).filter(is_credit);
+    let refund = match sale.or_else(|| posted.find_record(step_id(payment, Step::Leg)).filter(is_credit)) {
         Some(sale) => account.refund_for(sale, book.spending_day(sale.timestamp)),
         None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified(transfer),
         None => None,
@@ -199,11 +201,13 @@ impl Book {
     #[inline(never)]
     fn repay_from_sale(&mut self, plan: &TransferPlan) {
         let (slot, sale) = (plan.credit, &plan.record);
-        let Some(index) = self.microfinance.account(slot).and_then(TakingsAccount::active_loan_index) else {
+        let Some(index) =
+            self.microfinance.find_takings_account(slot).and_then(TakingsAccount::active_loan_index)
+        else {
             return;
         };
         let loan = self.microfinance.loan((slot, index));
-        let amount = loan.share_of(sale).min(loan.owed());
+        let amount = loan.share_of_credit(sale).min(loan.amount_owed());
         // Such a sale is reversed under the id of its post, which only the payer's shard knows.
         let is_unidentified =
             is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
@@ -254,7 +258,7 @@ impl Book {
         }
         let refund = self.microfinance.account_mut(plan.debit).refunds_in_flight.remove(&plan.record.id);
         if let (Some(refund), BalanceEffect::Release { .. }) = (refund, plan.effect) {
-            let amount = refund.amount.min(self.microfinance.loan((plan.debit, refund.loan)).owed());
+            let amount = refund.amount.min(self.microfinance.loan((plan.debit, refund.loan)).amount_owed());
             self.post_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
         }
     }

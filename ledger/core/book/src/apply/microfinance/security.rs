@@ -8,7 +8,7 @@ use crate::book::Book;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
-use crate::loan::register::customer;
+use crate::loan::register::customer_id_of;
 use crate::loan::status::LoanStatus;
 use crate::microfinance::remote::{PartyRole, SecurityLink};
 use crate::microfinance::security::{
@@ -122,7 +122,7 @@ impl Book {
         let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == ledger);
         let slot = slot.ok_or(Status::GuarantorNotFound)?;
         let holds = self.purposes.get(slot).map(|restrictions| &restrictions.holds);
-        if customer(link.party) == customer(link.borrower) {
+        if customer_id_of(link.party) == customer_id_of(link.borrower) {
             Err(Status::GuarantorIsTheBorrower)
         } else if holds.is_some_and(|holds| holds.len() >= HOLDS_MAX || holds.contains_key(&link.loan_id)) {
             Err(Status::GuarantorCannotBeHeld)
@@ -143,8 +143,8 @@ impl Book {
         let has_same_ledger =
             self.accounts.slot_of(key.0).is_some_and(|slot| self.accounts.get(slot).ledger == ledger);
         let item = self.microfinance.collateral.get(&key).filter(|_| has_same_ledger);
-        let value = item.ok_or(Status::CollateralNotFound)?.value();
-        if self.microfinance.pledged(key) + amount > value {
+        let value = item.ok_or(Status::CollateralNotFound)?.latest_valuation();
+        if self.microfinance.pledged_amount(key) + amount > value {
             Err(Status::CollateralOverPledged)
         } else {
             Ok(())
@@ -165,7 +165,7 @@ impl Book {
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;
         if !self.is_confirmed_remote(guarantor) {
-            self.check_guarantor(&loan.link(guarantor, PartyRole::Guarantor), loan.ledger, amount)?;
+            self.check_guarantor(&loan.security_link(guarantor, PartyRole::Guarantor), loan.ledger, amount)?;
         }
         require(
             guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_PER_LOAN_MAX),
@@ -190,7 +190,7 @@ impl Book {
         let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
         self.microfinance.guaranteed.remove(&(guarantor, loan.id));
         self.change_hold(guarantor, loan.id, -guarantee.held);
-        self.update_link(loan.link(guarantor, PartyRole::Guarantor));
+        self.update_link(loan.security_link(guarantor, PartyRole::Guarantor));
         self.update_security(loan.id);
         Ok(())
     }
@@ -259,7 +259,7 @@ impl Book {
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.remove(&loan.id);
         }
-        self.update_link(loan.link(key.0, PartyRole::Owner(key.1)));
+        self.update_link(loan.security_link(key.0, PartyRole::Owner(key.1)));
         self.schedule_relief(loan.id, self.tomorrow());
         Ok(())
     }

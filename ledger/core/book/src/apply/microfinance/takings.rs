@@ -10,7 +10,7 @@ use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::{Product, ProductId};
-use crate::loan::register::{Borrower, customer};
+use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::loan::status::LoanStatus;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
@@ -95,8 +95,8 @@ impl Book {
     ) -> Option<LoanStatus> {
         let (limits, customers) = (&product.limits, &self.purposes.customers);
         let versions = self.loans.products.get(&product.id)?;
-        let borrower = Borrower { product_id: product.id, customer: customer(account) };
-        let ordinary = self.loans.register.owed_by(borrower, &self.accounts);
+        let borrower = BorrowerKey { product_id: product.id, customer: customer_id_of(account) };
+        let ordinary = self.loans.register.principal_owed_by(borrower, &self.accounts);
         let (mut exposure, mut own) = (versions.exposure + amount, ordinary.unwrap_or_default() + amount);
         let (mut in_currency, mut borrowers) = (amount, BTreeSet::new());
         let has_limits = limits.borrowers.is_some()
@@ -105,12 +105,12 @@ impl Book {
             || customers.owner_of(account).is_some_and(|entry| entry.record.owed_max.is_some());
         let loans = has_limits.then(|| self.takings_loans()).into_iter().flatten();
         for loan in loans.filter(|loan| loan.principal.is_positive() && loan.ledger == product.ledger) {
-            let is_own = customer(loan.account_id) == borrower.customer;
+            let is_own = customer_id_of(loan.account_id) == borrower.customer;
             in_currency += if is_own { loan.principal } else { Money::ZERO };
             if loan.product_id == product.id {
                 exposure += loan.principal;
                 own += if is_own { loan.principal } else { Money::ZERO };
-                borrowers.insert(customer(loan.account_id));
+                borrowers.insert(customer_id_of(loan.account_id));
             }
         }
         let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
@@ -159,7 +159,7 @@ impl Book {
         let key = self.takings_key(ids)?;
         let (loan, amount, today) =
             (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
-        require(amount <= loan.owed(), Status::ExceedsOwed)?;
+        require(amount <= loan.amount_owed(), Status::ExceedsOwed)?;
         require(amount <= self.free_funds(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
         let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
         let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
@@ -207,7 +207,7 @@ impl Book {
         let key = self.takings_key(ids)?;
         let loan = self.microfinance.loan(key);
         require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
-        require(loan.owed().is_positive(), Status::NothingOwed)?;
+        require(loan.amount_owed().is_positive(), Status::NothingOwed)?;
         self.post_takings_write_off(key, self.loans.today(), after);
         Ok(())
     }

@@ -20,7 +20,7 @@ use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
 use crate::receivables::order::LateTerms;
-use crate::receivables::register::day;
+use crate::receivables::register::day_from_number;
 use crate::receivables::tables::{
     Assignment, Claim, ClaimPart, FLAG_PAYMENT_IN_FLIGHT, FLAG_VALUE_DATED, Hand,
 };
@@ -53,19 +53,20 @@ struct LatePenalty {
 }
 
 impl LatePenalty {
-    fn penalty(self, amount: u128) -> u128 {
+    fn penalty_on(self, amount: u128) -> u128 {
         self.terms.penalty(amount, self.days)
     }
 
     /// Returns the largest part of `amount` that `money` covers, including penalty interest.
     fn affordable_amount(self, money: u128, amount: u128) -> u128 {
-        let total_cost = |amount: u128| amount.saturating_add(self.penalty(amount));
+        let total_cost = |amount: u128| amount.saturating_add(self.penalty_on(amount));
         if total_cost(amount) <= money {
             return amount;
         }
         // If the funds do not cover everything, both values are far below 2^64. Estimate, then adjust for
         // rounding.
-        let denominator = LateTerms::RATE_DENOMINATOR.saturating_add(self.terms.rate_for(self.days));
+        let denominator =
+            LateTerms::RATE_DENOMINATOR.saturating_add(self.terms.penalty_rate_numerator(self.days));
         let mut payable_max = money
             .saturating_mul(LateTerms::RATE_DENOMINATOR)
             .checked_div(denominator)
@@ -128,7 +129,7 @@ impl Book {
             } else {
                 None
             };
-            self.receivables.wake_on(claim_index, next.and_then(|next| next.plus_days(1)));
+            self.receivables.set_wake_day(claim_index, next.and_then(|next| next.plus_days(1)));
             let timestamps = timestamp.get().saturating_sub(before.get()) / TIMESTAMPS_PER_BUDGET_UNIT;
             used = used.saturating_add(1).saturating_add(usize::try_from(timestamps).unwrap_or(usize::MAX));
         }
@@ -156,7 +157,7 @@ impl Book {
         let total = parts.iter().fold(0_u128, |sum, (_, _, amount)| sum.saturating_add(*amount));
         let late = LatePenalty {
             terms: claim.late_terms(),
-            days: u32::try_from(day(claim.due_on).days_until(on)).unwrap_or(0),
+            days: u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0),
         };
         let payable = late.affordable_amount(self.claim_payment_capacity(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
@@ -165,8 +166,9 @@ impl Book {
         for (holder, guarantor, amount) in parts {
             let after = before.saturating_add(amount);
             let share = cumulative_share(after).saturating_sub(cumulative_share(before));
-            let penalty =
-                late.penalty(cumulative_share(after)).saturating_sub(late.penalty(cumulative_share(before)));
+            let penalty = late
+                .penalty_on(cumulative_share(after))
+                .saturating_sub(late.penalty_on(cumulative_share(before)));
             before = after;
             let due = ClaimPartPayment {
                 claim: claim_index,
@@ -182,7 +184,7 @@ impl Book {
             let payer = self.receivables.guarantors_of(guarantor).next();
             if let Some(payer) = payer {
                 let amount = late.affordable_amount(self.payment_capacity(payer), unpaid);
-                let price = amount.saturating_add(late.penalty(amount));
+                let price = amount.saturating_add(late.penalty_on(amount));
                 let recourse = ClaimPartPayment {
                     claim: claim_index,
                     kind: Hand::Returned,
@@ -269,11 +271,11 @@ impl Book {
     /// confirmed are excluded while the hold lasts.
     fn claim_payment_capacity(&self, claim: &Claim) -> u128 {
         let payable_max = self.payment_capacity(claim.debtor);
-        let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.held() > 0);
+        let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.amount_on_hold() > 0);
         let held = slot.and_then(|slot| self.purposes.get(slot)).map_or(0, AccountRestrictions::total_held);
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
         let free = available_balance(self.accounts.get(slot))
-            .saturating_sub_unsigned(held.min(u128::from(claim.held())));
+            .saturating_sub_unsigned(held.min(u128::from(claim.amount_on_hold())));
         payable_max
             .min(u128::try_from(free).unwrap_or(0).saturating_sub(self.dues_in_flight_from(claim.debtor)))
     }
@@ -288,7 +290,8 @@ impl Book {
     /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet.
     fn dues_in_flight_from(&self, payer: AccountId) -> u128 {
         let in_flight = self.receivables.in_flight_assignments();
-        let ordered = in_flight.filter(|payment| payment.to == payer && payment.has(FLAG_VALUE_DATED));
+        let ordered =
+            in_flight.filter(|payment| payment.to == payer && payment.has_state_flag(FLAG_VALUE_DATED));
         ordered.fold(0, |sum: u128, payment| sum.saturating_add(payment.price))
     }
 

@@ -32,7 +32,7 @@ impl Book {
     fn is_restricted(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
         let has_agreements = account.flags.contains(AccountFlags::RESTRICTED)
-            || self.purposes.customers.restriction(account.id).is_some();
+            || self.purposes.customers.restricted_state(account.id).is_some();
         has_agreements && self.behaviour().checks_commitments_as_payments()
     }
 

@@ -38,7 +38,7 @@ impl Book {
         let day = starting_day.number();
         let earned = self.receivables.discounts.iter();
         let due: Vec<(AccountId, i128)> =
-            earned.map(|(holder, earned)| (*holder, earned.to_post(day))).collect();
+            earned.map(|(holder, earned)| (*holder, earned.amount_to_post(day))).collect();
         for (holder, amount) in &due {
             // A posting needs a timestamp for itself and for each account that it opens. If they are not
             // available, it is included in the next day's.

@@ -12,7 +12,7 @@ use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
-use crate::receivables::register::{ClaimPartFilter, day};
+use crate::receivables::register::{ClaimPartFilter, day_from_number};
 use crate::receivables::status::ReceivableStatus as Status;
 use crate::receivables::tables::{
     Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand, NO_WAKE_DAY,
@@ -93,7 +93,7 @@ impl Book {
     ) -> Option<CreateTransferStatus> {
         let (parties, is_retry) = match &operation.act {
             ReceivableAction::Confirm { supplier, .. } => {
-                ([debtor, *supplier], self.receivables.find(operation.receivable_id).is_some())
+                ([debtor, *supplier], self.receivables.find_claim_index(operation.receivable_id).is_some())
             }
             ReceivableAction::Pass(passing) | ReceivableAction::Sell { passing, .. } => {
                 ([passing.to; 2], self.receivables.find_assignment(passing.id).is_some())
@@ -115,7 +115,7 @@ impl Book {
 
     /// Returns the business date at a timestamp.
     fn claim_day(&self, timestamp: Timestamp) -> Day {
-        day(self.loans.days.day_of(timestamp).get())
+        day_from_number(self.loans.days.day_of(timestamp).get())
     }
 
     /// Checks that an account can hold a part: it exists on this shard in the claim's currency, or was found
@@ -166,7 +166,7 @@ impl Book {
             product: request.late.product_id,
             ..Claim::default()
         };
-        let claim_index = self.receivables.insert_receivable(claim.with_held(held));
+        let claim_index = self.receivables.insert_receivable(claim.with_amount_on_hold(held));
         self.receivables.record_assignment(Assignment {
             id,
             from: debtor,
@@ -195,7 +195,7 @@ impl Book {
         if id == u128::MAX {
             return Err(Status::ReceivableIdMustNotBeIntMax);
         }
-        if let Some(claim_index) = self.receivables.find(id) {
+        if let Some(claim_index) = self.receivables.find_claim_index(id) {
             let existing = self.receivables.claim(claim_index);
             let supplier = self.receivables.assignments_of(claim_index).next().map(|first| first.to);
             return Err(if (existing.debtor, supplier) != (debtor, Some(request.supplier)) {
@@ -258,7 +258,7 @@ impl Book {
         if let Some((_, existing)) = self.receivables.find_assignment(request.id) {
             return Err(self.existing_assignment_status(&existing, id, request, price));
         }
-        let claim_index = self.receivables.find(id).ok_or(Status::ReceivableNotFound)?;
+        let claim_index = self.receivables.find_claim_index(id).ok_or(Status::ReceivableNotFound)?;
         let claim = self.receivables.claim(claim_index);
         if !debtor.is_zero() && debtor != claim.debtor {
             return Err(Status::ReceivableOfAnotherDebtor);
@@ -279,7 +279,7 @@ impl Book {
         if self.claim_day(timestamp).number() > claim.due_on {
             return Err(Status::ReceivableIsOverdue);
         }
-        match self.receivables.held_by(claim_index, request.from) {
+        match self.receivables.amount_held_by(claim_index, request.from) {
             0 => Err(Status::AccountHoldsNothing),
             held if held < request.amount.get() => Err(Status::ExceedsHolding),
             // One part can split into as many parts as the holder has guarantors.
@@ -297,7 +297,7 @@ impl Book {
         price: Option<Amount>,
     ) -> Status {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
-        if existing.has(FLAG_PAYMENT_REJECTED) {
+        if existing.has_state_flag(FLAG_PAYMENT_REJECTED) {
             Status::IdAlreadyFailed
         } else if self.receivables.claim(existing.claim).id != id {
             Status::ExistsWithDifferentReceivableId
@@ -307,7 +307,7 @@ impl Book {
             Status::ExistsWithDifferentAmount
         } else if existing.kind() != Some(kind) || price.is_some_and(|price| price.get() != existing.price) {
             Status::ExistsWithDifferentPrice
-        } else if existing.has(FLAG_WITH_RECOURSE) != request.with_recourse {
+        } else if existing.has_state_flag(FLAG_WITH_RECOURSE) != request.with_recourse {
             Status::ExistsWithDifferentRecourse
         } else {
             Status::Exists
@@ -394,7 +394,9 @@ impl Book {
                     continue;
                 }
                 Some(Hand::Returned) => self.receivables.previous_guarantor(guarantor),
-                _ if existing.has(FLAG_WITH_RECOURSE) => self.receivables.intern_guarantor(from, guarantor),
+                _ if existing.has_state_flag(FLAG_WITH_RECOURSE) => {
+                    self.receivables.intern_guarantor(from, guarantor)
+                }
                 _ => guarantor,
             };
             let guarantor = self.receivables.guarantors_excluding(to, guarantor);
@@ -439,10 +441,10 @@ impl Book {
             return Status::NothingUnderWay;
         };
         let amount = existing.amount;
-        if existing.has(FLAG_PAYMENT_REJECTED)
+        if existing.has_state_flag(FLAG_PAYMENT_REJECTED)
             && is_paid
             && self.behaviour().settles_sales_paid_after_failure()
-            && self.receivables.held_by(existing.claim, existing.from) >= amount
+            && self.receivables.amount_held_by(existing.claim, existing.from) >= amount
         {
             // Two gateways paid concurrently, and the one that received a rejection reported first. The part
             // was paid for, so it belongs to the buyer.
@@ -452,8 +454,8 @@ impl Book {
             self.update_discounts(assignment_index);
             return Status::Created;
         }
-        if !existing.has(FLAG_PAYMENT_IN_FLIGHT) {
-            return if existing.has(FLAG_PAYMENT_REJECTED) == is_paid {
+        if !existing.has_state_flag(FLAG_PAYMENT_IN_FLIGHT) {
+            return if existing.has_state_flag(FLAG_PAYMENT_REJECTED) == is_paid {
                 Status::NothingUnderWay
             } else {
                 Status::Exists

@@ -46,7 +46,7 @@ impl Book {
         let payments = orders.iter().filter_map(|order| {
             let AgreementAction::Receivable(order) = &order.act else { return None };
             let ReceivableAction::Sell { passing, price } = &order.act else { return None };
-            let claim = self.receivables.find(order.receivable_id)?;
+            let claim = self.receivables.find_claim_index(order.receivable_id)?;
             Some(self.sale_payment(&Assignment::for_sale(claim, passing, *price)))
         });
         payments.filter(|payment| reversed_payment_id(payment).is_some()).collect()

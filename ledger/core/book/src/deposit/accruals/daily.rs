@@ -2,7 +2,7 @@
 
 use super::{AccrualKey, STANDARD_RATES_KEY};
 use crate::deposit::product::DepositProduct;
-use crate::deposit::register::{Deposits, day};
+use crate::deposit::register::{Deposits, day_from_number};
 use fen_deposits::{Accruing, DepositTerms};
 use fen_terms::Day;
 use std::borrow::Cow;
@@ -26,7 +26,7 @@ impl TermsCache<'_> {
 impl Deposits {
     /// Returns the deposit's aggregation group. Savings accounts follow their product, while certificates
     /// keep their version.
-    pub(crate) fn group_of(&self, index: u32) -> u32 {
+    pub(crate) fn accrual_group_of(&self, index: u32) -> u32 {
         let version = self.record(index).version;
         let product = self.product_version_at(version);
         if product.terms.term.is_some() { version } else { self.first_savings_version(product.id) }
@@ -38,14 +38,14 @@ impl Deposits {
         if product.terms.term.is_some() {
             return product;
         }
-        self.product(product.id).map_or(product, |(_, newest)| newest)
+        self.current_product_version(product.id).map_or(product, |(_, newest)| newest)
     }
 
     /// Returns the key of the totals that include a deposit at the end of a day.
     pub(crate) fn accrual_key(&self, index: u32, today: Day) -> AccrualKey {
-        let (group, opened_on) = (self.group_of(index), self.record(index).opened_on);
+        let (group, opened_on) = (self.accrual_group_of(index), self.record(index).opened_on);
         let has_introductory_rates =
-            self.accrual_product(group).terms.has_introductory_rates(day(opened_on), today);
+            self.accrual_product(group).terms.has_introductory_rates(day_from_number(opened_on), today);
         (group, if has_introductory_rates { opened_on } else { STANDARD_RATES_KEY })
     }
 
@@ -55,7 +55,7 @@ impl Deposits {
         if opened_on == STANDARD_RATES_KEY {
             Cow::Borrowed(terms)
         } else {
-            terms.since_opening(day(opened_on))
+            terms.since_opening(day_from_number(opened_on))
         }
     }
 
@@ -66,21 +66,26 @@ impl Deposits {
 
     /// Returns the terms under which one deposit has accrued since it was opened.
     pub(crate) fn terms_since_opening(&self, index: u32) -> Cow<'_, DepositTerms> {
-        self.accrual_product(self.group_of(index)).terms.since_opening(day(self.record(index).opened_on))
+        self.accrual_product(self.accrual_group_of(index))
+            .terms
+            .since_opening(day_from_number(self.record(index).opened_on))
     }
 
     /// Requeues the deposits whose introductory period has ended by `today`.
     pub(crate) fn end_introductory_rates(&mut self, today: Day) {
         let is_expired = |(group, opened_on): &AccrualKey| {
             *opened_on != STANDARD_RATES_KEY
-                && !self.accrual_product(*group).terms.has_introductory_rates(day(*opened_on), today)
+                && !self
+                    .accrual_product(*group)
+                    .terms
+                    .has_introductory_rates(day_from_number(*opened_on), today)
         };
         let expired: Vec<AccrualKey> =
             self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
         for key in expired {
             for index in self.accruals.groups.remove(&key).map(|totals| totals.members).unwrap_or_default() {
                 let is_member = self.accruals.is_included(index) && self.record(index).opened_on == key.1;
-                if is_member && self.group_of(index) == key.0 {
+                if is_member && self.accrual_group_of(index) == key.0 {
                     self.accruals.set_included(index, false);
                     self.accruals.enqueue(index);
                 }
@@ -92,7 +97,7 @@ impl Deposits {
     pub(crate) fn accrues_from(&self, index: u32) -> Day {
         let record = self.record(index);
         let terms = &self.product_version_at(record.version).terms;
-        let from = day(record.from);
+        let from = day_from_number(record.from);
         if terms.term.is_none() || record.from <= record.opened_on {
             return from;
         }
@@ -100,15 +105,15 @@ impl Deposits {
     }
 
     /// Returns whether a deposit earns interest on a day.
-    pub(crate) fn earns_on(&self, index: u32, today: Day) -> bool {
-        self.record(index).is_open() && self.matures_on(index).is_none_or(|matures_on| today < matures_on)
+    pub(crate) fn earns_interest_on(&self, index: u32, today: Day) -> bool {
+        self.record(index).is_open() && self.maturity_date(index).is_none_or(|matures_on| today < matures_on)
     }
 
     /// Requeues all deposits of a group.
     pub(crate) fn requeue_group(&mut self, group: u32) {
         let indices = (0..u32::try_from(self.records.len()).unwrap_or(u32::MAX))
             .filter(|index| self.accruals.is_included(*index));
-        let indices: Vec<u32> = indices.filter(|index| self.group_of(*index) == group).collect();
+        let indices: Vec<u32> = indices.filter(|index| self.accrual_group_of(*index) == group).collect();
         for index in indices {
             self.accruals.set_included(index, false);
             self.accruals.enqueue(index);
@@ -119,7 +124,7 @@ impl Deposits {
     /// Requeues a product's savings accounts if a new version requires it. Called before that version takes
     /// effect.
     pub(crate) fn prepare_product_change(&mut self, product: &DepositProduct, today: Day) {
-        let Some((_, current)) = self.product(product.id) else { return };
+        let Some((_, current)) = self.current_product_version(product.id) else { return };
         if !(Accruing { terms: &current.terms }).is_unaffected_by(&product.terms, today) {
             let group = self.first_savings_version(product.id);
             self.requeue_group(group);

@@ -46,7 +46,7 @@ impl Deposits {
     }
 
     /// Returns the part of a balance that is non-earning interest.
-    pub(in crate::deposit) fn idle(&self, index: u32, balance: i128) -> i128 {
+    pub(in crate::deposit) fn non_earning_interest(&self, index: u32, balance: i128) -> i128 {
         let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
         self.value_days
             .non_earning_amount(index, value_dated_balance)
@@ -55,7 +55,7 @@ impl Deposits {
 
     /// Updates the non-earning interest in the deposit's record.
     pub(crate) fn refresh_non_earning_interest(&mut self, index: u32, balance: i128) {
-        let idle = self.idle(index, balance);
+        let idle = self.non_earning_interest(index, balance);
         if idle != self.record(index).idle {
             self.record_mut(index).idle = idle;
         }

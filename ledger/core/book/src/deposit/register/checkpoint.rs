@@ -1,6 +1,6 @@
 //! Writes the deposit register to a checkpoint, restores it, and supplies its bytes for the digest.
 
-use super::{ClosingBalanceTable, DepositRecord, DepositTable, Deposits, day};
+use super::{ClosingBalanceTable, DepositRecord, DepositTable, Deposits, day_from_number};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::details::DepositDetails;
@@ -61,7 +61,7 @@ impl Deposits {
         for ((index, transfer), on) in &self.specified_value_date {
             writer.u32(*index);
             writer.u128(*transfer);
-            writer.day(day(*on));
+            writer.day(day_from_number(*on));
         }
         self.write_extensions(&mut writer);
         writer.bytes

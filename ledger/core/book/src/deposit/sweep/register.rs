@@ -6,7 +6,7 @@ use crate::quantity::AccountSlot;
 impl Deposits {
     /// Returns the index of an account's deposit, if it is open and has no fixed term.
     pub(crate) fn sweepable_deposit(&self, slot: AccountSlot) -> Option<u32> {
-        let index = self.of_account(slot)?;
+        let index = self.index_of_account(slot)?;
         let record = self.record(index);
         (record.is_open() && self.product_version_at(record.version).terms.term.is_none()).then_some(index)
     }

@@ -44,7 +44,7 @@ pub(crate) struct CompactTerms {
 
 impl CompactTerms {
     /// Returns the compact parameters of a contract, or `None` if any feature requires the fold.
-    pub(crate) fn of(contract: &Contract, product: &Product) -> Option<Self> {
+    pub(crate) fn from_contract(contract: &Contract, product: &Product) -> Option<Self> {
         // The ignored fields affect only whether a loan is granted, or events that are folded anyway.
         let Product {
             id: _,
@@ -106,7 +106,7 @@ impl CompactTerms {
             plain: Plain::of(terms)?,
             penalty_rate: daily_penalty_rate(contract)?,
             rounding: terms.rounding,
-            components: components(allocation)?,
+            components: component_order_by_age(allocation)?,
             in_advance: *in_advance,
             auto_debit: *auto_debit,
             classes: *classes,
@@ -115,13 +115,19 @@ impl CompactTerms {
     }
 
     /// Returns whether the plain schedule can calculate a loan's instalments.
-    pub(crate) fn supports(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
+    pub(crate) fn can_calculate_schedule(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
         let is_bounded = principal.is_positive() && principal.get() <= COMPACT_PRINCIPAL_MAX;
-        is_bounded && (self.plain.is_sure(disbursed_on) || self.rows(principal, disbursed_on).is_some())
+        is_bounded
+            && (self.plain.is_sure(disbursed_on)
+                || self.calculate_instalments(principal, disbursed_on).is_some())
     }
 
     /// Returns a loan's instalments, or `None` if the plain schedule cannot calculate them.
-    pub(crate) fn rows(&self, principal: Money, disbursed_on: fen_terms::Day) -> Option<Vec<Instalment>> {
+    pub(crate) fn calculate_instalments(
+        &self,
+        principal: Money,
+        disbursed_on: fen_terms::Day,
+    ) -> Option<Vec<Instalment>> {
         if !principal.is_positive() || principal.get() > COMPACT_PRINCIPAL_MAX {
             return None;
         }
@@ -167,7 +173,7 @@ impl CompactTerms {
 
 /// Returns the allocation order of the components for each age, or `None` unless the oldest debt is paid
 /// first, instalment by instalment.
-fn components(allocation: &Allocation) -> Option<[[Component; 4]; 3]> {
+fn component_order_by_age(allocation: &Allocation) -> Option<[[Component; 4]; 3]> {
     if allocation.direction != Direction::Horizontal || !allocation.ages().eq(Age::ALL) {
         return None;
     }

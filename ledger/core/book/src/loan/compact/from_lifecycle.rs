@@ -7,7 +7,7 @@
 use super::eligibility::{COMPACT_PRINCIPAL_MAX, CompactTerms, PenaltyRate};
 use super::{CompactLoanState, interest_of, principal_days, principal_of};
 use crate::loan::accrual;
-use crate::loan::concession::Concessions;
+use crate::loan::concession::ForgivenDebt;
 use crate::loan::contract::Contract;
 use crate::loan::conversion::from_schedule_money;
 use crate::loan::lifecycle::LoanLifecycle;
@@ -79,14 +79,14 @@ impl CompactLoanState {
             && sold.is_none()
             && !is_settled_early
             && watched.is_none()
-            && *concessions == Concessions::default()
+            && *concessions == ForgivenDebt::default()
             && !lifecycle.depends_on_past_due_marks(&compact_terms.classes, as_of)
             && *terms == contract.terms;
         let principal = from_schedule_money(draw.amount);
         if !is_standard || principal.get() > COMPACT_PRINCIPAL_MAX {
             return None;
         }
-        let planned = compact_terms.rows(principal, draw.on)?;
+        let planned = compact_terms.calculate_instalments(principal, draw.on)?;
         if planned.len() != rows.len()
             || !rows.iter().zip(&planned).all(|(row, plan)| is_as_planned(row, plan))
         {
@@ -183,6 +183,6 @@ fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &Compac
     }
     let PenaltyRate { numerator, denominator } = compact_terms.penalty_rate?;
     let days = &row.late_exact * BigRational::new(BigInt::from(denominator), BigInt::from(numerator));
-    let is_rounded = accrual::round(contract, &row.late_exact) == row.late_interest;
+    let is_rounded = accrual::round_interest(contract, &row.late_exact) == row.late_interest;
     if days.is_integer() && is_rounded { days.to_integer().to_u128() } else { None }
 }

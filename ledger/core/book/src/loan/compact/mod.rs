@@ -184,7 +184,7 @@ impl<'a> CompactLoan<'a> {
 
     /// Applies a repayment on the state's `as_of` date. Returns `None` if the compact state cannot represent
     /// it: an overpayment, or an advance payment to instalments other than the next ones.
-    pub(crate) fn pay(&mut self, amount: Money, in_advance: Option<InAdvance>) -> Option<()> {
+    pub(crate) fn apply_repayment(&mut self, amount: Money, in_advance: Option<InAdvance>) -> Option<()> {
         let in_advance = in_advance.unwrap_or(self.compact_terms.in_advance);
         let mut rest = amount;
         while rest.is_positive() {
@@ -289,15 +289,16 @@ impl<'a> CompactLoan<'a> {
             position[Role::Suspense] = -(interest + penalties);
         }
         let class = self.compact_terms.classes.class(days);
-        let provision = accrual::provision(compact.owed, self.compact_terms.classes.provision_of(class));
+        let provision =
+            accrual::calculate_provision(compact.owed, self.compact_terms.classes.provision_of(class));
         position[Role::ProvisionExpense] = provision;
         position[Role::Provision] = -provision;
         position
     }
 
     /// Returns the interest that accrues but is not billed yet; see
-    /// [`LoanLifecycle::unbilled`](super::lifecycle::LoanLifecycle::unbilled).
-    pub(crate) fn unbilled(&self) -> UnbilledAccrual {
+    /// [`LoanLifecycle::unbilled_accrual`](super::lifecycle::LoanLifecycle::unbilled).
+    pub(crate) fn unbilled_accrual(&self) -> UnbilledAccrual {
         let compact = &self.compact;
         if self.is_closed() || self.is_non_accrual() {
             return UnbilledAccrual::default();
@@ -307,8 +308,8 @@ impl<'a> CompactLoan<'a> {
         let Some(current) = self.rows.iter().find(|row| row.due > compact.as_of) else {
             return UnbilledAccrual::default();
         };
-        let (rate, sum) = self.compact_terms.accrual_basis(&current.instalment());
-        UnbilledAccrual::of(
+        let (rate, sum) = self.compact_terms.accrual_basis(&current.to_instalment());
+        UnbilledAccrual::from_balance(
             AccruingBalance { rate, sum, from: current.from },
             (compact.interest_paid - billed).or_zero(),
         )

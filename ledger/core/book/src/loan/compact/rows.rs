@@ -33,7 +33,7 @@ impl CompactInstalment {
     };
 
     /// Converts the row to a schedule instalment.
-    pub(super) fn instalment(&self) -> Instalment {
+    pub(super) fn to_instalment(&self) -> Instalment {
         Instalment {
             from: self.from,
             due: self.due,
@@ -85,7 +85,7 @@ impl<'a> LazyInstalments<'a> {
     /// Calculates the rows up to `index`, and up to the first one due after `day`.
     pub(super) fn calculate_through(&mut self, index: usize, day: Day) {
         while self.calculated < self.count
-            && (self.calculated <= index || self.last().is_none_or(|last| last.due <= day))
+            && (self.calculated <= index || self.last_calculated().is_none_or(|last| last.due <= day))
         {
             let row =
                 self.walk.step().expect("the schedule was validated when the compact state was created");
@@ -97,7 +97,7 @@ impl<'a> LazyInstalments<'a> {
         }
     }
 
-    fn last(&self) -> Option<&CompactInstalment> {
+    fn last_calculated(&self) -> Option<&CompactInstalment> {
         self.get(self.calculated.checked_sub(1)?)
     }
 

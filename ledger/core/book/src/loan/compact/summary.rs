@@ -31,6 +31,6 @@ impl CompactLoanState {
         let days = due.map_or(0, |due| due.days_until(today.max(self.as_of)));
         let status = ordinary.risk_status(days.max(0).unsigned_abs());
         let rate = ordinary.classes.provision_of(status.class);
-        CompactSummary { status, provision: accrual::provision(self.owed, rate), is_closed }
+        CompactSummary { status, provision: accrual::calculate_provision(self.owed, rate), is_closed }
     }
 }

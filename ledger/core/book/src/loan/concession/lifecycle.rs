@@ -52,7 +52,7 @@ impl LoanLifecycle<'_> {
             if rest >= self.payoff(on) {
                 return Err(LoanStatus::WaiverMustLeavePrincipal);
             }
-            self.amend(effect, |state| state.waive_future_principal(rest, on))?;
+            self.amend_schedule(effect, |state| state.waive_future_principal(rest, on))?;
         }
         effect.parts[component] += amount;
         self.watch_after_concession(on, days_past_due);
@@ -112,9 +112,9 @@ impl LoanLifecycle<'_> {
         }
         let before = self.rows.clone();
         // The loan is settled as if the payoff amount had arrived. The part that did not is then waived.
-        let unused = self.settle(payoff, on, effect);
+        let unused = self.settle_early(payoff, on, effect);
         self.reprice_on_balance(on);
-        self.subsidise();
+        self.assign_subsidy_to_rows();
         let mut shortfall = payoff - unused - payment;
         for component in FORGIVENESS_ORDER {
             for index in 0..self.rows.len() {

@@ -41,7 +41,8 @@ impl LoanLifecycle<'_> {
         if !principal.is_positive() || (self.sold.is_some() && loss.is_none()) {
             return Money::ZERO;
         }
-        let scheduled: Money = self.fee_schedules.iter().map(|fee| fee.unearned(first_of_month(day))).sum();
+        let scheduled: Money =
+            self.fee_schedules.iter().map(|fee| fee.unearned_fee_on(first_of_month(day))).sum();
         // The marks outlast a restructuring, which therefore releases nothing.
         let days_max = self.interest_marks.values().copied().fold(self.days_past_due(day), u32::max);
         if loss.is_none() && !product.classes.is_non_accrual(days_max) {

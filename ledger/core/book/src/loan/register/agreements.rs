@@ -71,7 +71,7 @@ impl InternedLoanAgreements {
     }
 
     /// Returns the number of an existing agreement.
-    pub(crate) fn find(
+    pub(crate) fn find_number(
         &self,
         product_id: ProductId,
         version: u32,
@@ -98,7 +98,7 @@ impl InternedLoanAgreements {
         loan_terms: &SpecifiedTerms,
         behaviour: Behaviour,
     ) -> u32 {
-        let number = self.find(product.id, version, loan_terms, behaviour).unwrap_or_else(|| {
+        let number = self.find_number(product.id, version, loan_terms, behaviour).unwrap_or_else(|| {
             let contract = product
                 .contract_under(loan_terms, behaviour)
                 .expect("the terms were validated during planning");
@@ -129,7 +129,7 @@ impl InternedLoanAgreements {
             version,
             loan_terms: loan_terms.clone(),
             contract: contract.clone(),
-            ordinary: CompactTerms::of(contract, product),
+            ordinary: CompactTerms::from_contract(contract, product),
         });
         self.numbers.insert(bytes, number);
         number

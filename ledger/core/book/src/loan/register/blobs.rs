@@ -48,7 +48,7 @@ impl BlobStore {
     }
 
     /// Returns the lines of the entry at a position, or `None` if no valid entry can start there.
-    pub(crate) fn lines_at(&self, position: u64) -> Option<Range<usize>> {
+    pub(crate) fn entry_line_range(&self, position: u64) -> Option<Range<usize>> {
         let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
         let end = first.checked_add(stored_len(&self.lines.read(first).0)?.div_ceil(BLOB_LINE_BYTES))?;
         (end <= self.lines.len()).then_some(first..end)
@@ -57,7 +57,7 @@ impl BlobStore {
     /// Returns the entry at a position and the position of the next one, or `None` if no valid entry can
     /// start there.
     pub(crate) fn read(&self, position: u64) -> Option<(Vec<u8>, u64)> {
-        let lines = self.lines_at(position)?;
+        let lines = self.entry_line_range(position)?;
         let next_position = u64::try_from(lines.end).ok()?;
         let mut bytes = Vec::with_capacity(lines.len().saturating_mul(BLOB_LINE_BYTES));
         for line in lines {

@@ -12,19 +12,19 @@ use crate::slots::{SlotIndex, hash_of};
 const END_OF_LIST: LoanSlot = LoanSlot::MAX;
 
 /// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
-pub(crate) fn customer(account: AccountId) -> u128 {
+pub(crate) fn customer_id_of(account: AccountId) -> u128 {
     let upper = account.get() >> 64;
     if upper == 0 { account.get() } else { upper }
 }
 
 /// A borrower of a product, identified by the product id and the customer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Borrower {
+pub(crate) struct BorrowerKey {
     pub(crate) product_id: u128,
     pub(crate) customer: u128,
 }
 
-impl Borrower {
+impl BorrowerKey {
     fn hash(self) -> u32 {
         hash_of(self.product_id.rotate_left(61) ^ self.customer)
     }
@@ -71,7 +71,7 @@ impl OpenLoansByBorrower {
     pub(crate) fn restore(
         loans: usize,
         open: impl Iterator<Item = LoanSlot>,
-        borrower_of: impl Fn(LoanSlot) -> Borrower,
+        borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (Self, Vec<LoanSlot>) {
         let mut borrowers = Self { first: SlotIndex::with_capacity(loans), next: SlotIndex::default() };
         let (mut additional, mut hashed) = (Vec::new(), HashedSlots::with_capacity(loans));
@@ -85,20 +85,20 @@ impl OpenLoansByBorrower {
     }
 
     /// Shrinks the index to fit the remaining borrowers.
-    pub(crate) fn shrink(&mut self) {
-        self.first.extract(&|_| false);
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.first.extract_matching(&|_| false);
     }
 
     /// Prefetches the index entry in a borrower's home bucket.
-    pub(crate) fn prefetch_index_entry(&self, borrower: Borrower) {
+    pub(crate) fn prefetch_index_entry(&self, borrower: BorrowerKey) {
         self.first.prefetch(borrower.hash());
     }
 
     /// Returns a borrower's open loans. `borrower_of` maps a loan to its borrower.
-    pub(crate) fn loans(
+    pub(crate) fn open_loan_slots(
         &self,
-        borrower: Borrower,
-        borrower_of: impl Fn(LoanSlot) -> Borrower,
+        borrower: BorrowerKey,
+        borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> impl Iterator<Item = LoanSlot> + '_ {
         let mut cursor =
             self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(END_OF_LIST);
@@ -110,11 +110,16 @@ impl OpenLoansByBorrower {
     }
 
     /// Adds a loan to its borrower's list. Returns true if it is the first loan on the list.
-    pub(crate) fn add(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
+    pub(crate) fn add(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> BorrowerKey) -> bool {
         self.add_hashed(borrower_of(slot).hash(), slot, borrower_of)
     }
 
-    fn add_hashed(&mut self, hash: u32, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
+    fn add_hashed(
+        &mut self,
+        hash: u32,
+        slot: LoanSlot,
+        borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
+    ) -> bool {
         let first = self.first.find(hash, |first| borrower_of(first) == borrower_of(slot));
         if let Some(first) = first {
             let second = self.replace_next(first, slot);
@@ -126,7 +131,7 @@ impl OpenLoansByBorrower {
     }
 
     /// Removes a loan from its borrower's list. Returns true if it was the last loan on the list.
-    pub(crate) fn remove(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
+    pub(crate) fn remove(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> BorrowerKey) -> bool {
         let borrower = borrower_of(slot);
         let hash = borrower.hash();
         let first = self.first.find(hash, |first| borrower_of(first) == borrower);
@@ -155,7 +160,7 @@ mod tests {
 
     #[test]
     fn lists_track_added_and_removed_loans() {
-        let borrower_of = |slot: LoanSlot| Borrower { product_id: 7, customer: u128::from(slot % 3) };
+        let borrower_of = |slot: LoanSlot| BorrowerKey { product_id: 7, customer: u128::from(slot % 3) };
         let mut borrowers = OpenLoansByBorrower::default();
         let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();
         assert_eq!(firsts, [true, true, true, false, false, false, false, false, false]);
@@ -164,7 +169,7 @@ mod tests {
         assert_eq!(additional, [3, 4, 5, 6, 7, 8]);
         let loans = |borrowers: &OpenLoansByBorrower, customer| {
             let mut loans: Vec<LoanSlot> =
-                borrowers.loans(Borrower { product_id: 7, customer }, borrower_of).collect();
+                borrowers.open_loan_slots(BorrowerKey { product_id: 7, customer }, borrower_of).collect();
             loans.sort_unstable();
             loans
         };

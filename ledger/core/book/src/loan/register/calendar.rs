@@ -51,7 +51,7 @@ impl WakeUpSchedule {
     }
 
     /// Removes and returns at most `limit` loans that wake on a day.
-    pub(crate) fn take(
+    pub(crate) fn take_loans_waking_on(
         &mut self,
         day: Day,
         limit: usize,
@@ -95,10 +95,10 @@ mod tests {
         calendar.schedule(later, 3);
         let wakes_on = |slot| Some(if slot == 3 { later } else { day });
         assert_eq!(calendar.first_day(wakes_on), Some(day));
-        assert_eq!(calendar.take(day, 2, wakes_on), [1, 2]);
-        assert_eq!(calendar.take(day, 9, wakes_on), [4]);
+        assert_eq!(calendar.take_loans_waking_on(day, 2, wakes_on), [1, 2]);
+        assert_eq!(calendar.take_loans_waking_on(day, 9, wakes_on), [4]);
         assert_eq!(calendar.first_day(wakes_on), Some(later));
-        assert_eq!(calendar.take(later, 9, wakes_on), [3]);
+        assert_eq!(calendar.take_loans_waking_on(later, 9, wakes_on), [3]);
         assert_eq!(calendar.first_day(wakes_on), None);
     }
 }

@@ -63,7 +63,7 @@ fn indexed_slot(first: EventSlot, value: u32) -> EventSlot {
 }
 
 /// Converts the amount of a loan event, which is bounded by [`MONEY_MAX`](super::super::money::MONEY_MAX).
-pub(super) fn to_u64(amount: Amount) -> u64 {
+pub(super) fn amount_to_u64(amount: Amount) -> u64 {
     u64::try_from(amount.get()).expect("an amount of a loan event is bounded")
 }
 
@@ -95,8 +95,8 @@ impl LoanEventStore {
     }
 
     /// Returns the slot of a command.
-    pub(crate) fn find(&self, id: EventId) -> Option<EventSlot> {
-        let stored = || self.table.ids[usize::from(is_bank_id(id))].find(id).first().copied();
+    pub(crate) fn find_slot(&self, id: EventId) -> Option<EventSlot> {
+        let stored = || self.table.ids[usize::from(is_bank_id(id))].find_slots(id).first().copied();
         self.find_recent(id).or_else(stored)
     }
 
@@ -119,7 +119,7 @@ impl LoanEventStore {
         let mut batches = [Vec::new(), Vec::new()];
         for index in self.table.indexed..end {
             let (id, slot) = (self.table.read(index).id, to_event_slot(index));
-            self.index.discard(hash_of(id), index_value(slot));
+            self.index.remove_if_present(hash_of(id), index_value(slot));
             batches[usize::from(is_bank_id(id))].push((id, slot));
         }
         for (stored, batch) in self.table.ids.iter_mut().zip(batches) {
@@ -129,10 +129,10 @@ impl LoanEventStore {
     }
 
     /// Packs the commands of the loans that `is_cold` selects by slot.
-    pub(super) fn pack(&mut self, is_cold: &dyn Fn(u32) -> bool) {
+    pub(super) fn pack_cold_events(&mut self, is_cold: &dyn Fn(u32) -> bool) {
         let recent = self.table.indexed..self.table.len();
         let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan)).collect();
-        self.table.pack(&|_, event| is_cold(event.loan));
+        self.table.pack_cold_records(&|_, event| is_cold(event.loan));
         let first = to_event_slot(self.table.indexed);
         let is_cold_value = |value| flags[to_usize(indexed_slot(first, value).saturating_sub(first))];
         self.packed_index.take_from(&mut self.index, &is_cold_value);
@@ -158,14 +158,14 @@ impl LoanEventStore {
     /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
         let read = self.blobs.read(event.amount);
-        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).order());
+        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).loan_order());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
     pub(super) fn write_command_blob(&mut self, order: &LoanOrder) -> u64 {
         let mut writer = FieldWriter::default();
-        writer.order(order);
+        writer.loan_order(order);
         self.blobs.write(&writer.bytes)
     }
 

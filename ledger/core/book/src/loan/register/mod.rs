@@ -22,7 +22,7 @@ mod unsettled;
 
 pub(crate) use agreements::{InternedLoanAgreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
-pub(crate) use borrowers::{Borrower, OpenLoansByBorrower, customer};
+pub(crate) use borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
 pub(crate) use calendar::WakeUpSchedule;
 pub(crate) use events::LoanEventStore;
 pub(crate) use record::{
@@ -98,9 +98,9 @@ pub(crate) fn to_usize(slot: LoanSlot) -> usize {
 }
 
 /// Returns the borrower of a loan.
-fn borrower_of(record: &LoanRecord, agreements: &InternedLoanAgreements, accounts: &Accounts) -> Borrower {
+fn borrower_of(record: &LoanRecord, agreements: &InternedLoanAgreements, accounts: &Accounts) -> BorrowerKey {
     let product_id = agreements.get(record.agreement).product_id;
-    Borrower { product_id, customer: customer(accounts.get(record.account).id) }
+    BorrowerKey { product_id, customer: customer_id_of(accounts.get(record.account).id) }
 }
 
 impl LoanRegister {
@@ -116,11 +116,11 @@ impl LoanRegister {
 
     /// Returns a loan's slot, or `None` once the loan has moved to another shard.
     pub(crate) fn slot_of(&self, id: LoanId) -> Option<LoanSlot> {
-        self.find(id, false)
+        self.find_slot(id, false)
     }
 
     /// Returns the slot that a loan has, or had before it moved to another shard.
-    pub(crate) fn find(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
+    pub(crate) fn find_slot(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
         let is_match = |record: &LoanRecord| record.id == id && record.has_moved_away() == has_moved_away;
         let hash = hash_of(id);
         let is_match_at = |slot| is_match(&self.records.read(to_usize(slot)));
@@ -165,7 +165,7 @@ impl LoanRegister {
 
     /// Returns a loan's compact state, if it has one, in a form that can be advanced.
     pub(crate) fn compact_loan(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
-        let compact = self.record(slot).compact()?;
+        let compact = self.record(slot).compact_state()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
         Some(CompactLoan::load(compact, ordinary.expect("a compact state requires an ordinary contract")))
     }
@@ -176,7 +176,7 @@ impl LoanRegister {
         slot: LoanSlot,
         today: Day,
     ) -> Option<(CompactLoanState, CompactSummary)> {
-        let compact = self.record(slot).compact()?;
+        let compact = self.record(slot).compact_state()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
         let compact_summary =
             compact.summary(ordinary.expect("a compact state requires an ordinary contract"), today);
@@ -184,25 +184,26 @@ impl LoanRegister {
     }
 
     /// Returns the account to which a loan is disbursed.
-    pub(crate) fn account(&self, slot: LoanSlot) -> AccountSlot {
+    pub(crate) fn account_slot(&self, slot: LoanSlot) -> AccountSlot {
         self.record(slot).account
     }
 
     /// Returns the borrower of a loan.
-    pub(crate) fn borrower(&self, slot: LoanSlot, accounts: &Accounts) -> Borrower {
+    pub(crate) fn borrower(&self, slot: LoanSlot, accounts: &Accounts) -> BorrowerKey {
         borrower_of(&self.record(slot), &self.agreements, accounts)
     }
 
     /// Returns the principal that a borrower owes on a product, if any.
-    pub(crate) fn owed_by(&self, borrower: Borrower, accounts: &Accounts) -> Option<Money> {
-        let loans = self.borrowers.loans(borrower, |slot| self.borrower(slot, accounts));
+    pub(crate) fn principal_owed_by(&self, borrower: BorrowerKey, accounts: &Accounts) -> Option<Money> {
+        let loans = self.borrowers.open_loan_slots(borrower, |slot| self.borrower(slot, accounts));
         loans.map(|slot| self.record(slot).principal_towards_limits()).reduce(|sum, owed| sum + owed)
     }
 
     /// Returns whether a loan is the first on its borrower's list.
     pub(crate) fn is_first_of_borrower(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
-        let mut list =
-            self.borrowers.loans(self.borrower(slot, accounts), |slot| self.borrower(slot, accounts));
+        let mut list = self
+            .borrowers
+            .open_loan_slots(self.borrower(slot, accounts), |slot| self.borrower(slot, accounts));
         list.next() == Some(slot)
     }
 
@@ -251,7 +252,9 @@ impl LoanRegister {
 
     /// Returns the slots of a loan's commands, newest first.
     pub(crate) fn event_slots(&self, slot: LoanSlot) -> impl Iterator<Item = EventSlot> {
-        core::iter::successors(self.record(slot).last_event(), |event| self.events.record(*event).previous())
+        core::iter::successors(self.record(slot).last_event(), |event| {
+            self.events.record(*event).previous_slot()
+        })
     }
 
     /// Returns a loan's events in order of arrival, excluding reversed ones.
@@ -323,7 +326,7 @@ impl LoanRegister {
         let record = *self.record(slot);
         let agreement = self.agreements.get(record.agreement);
         let account_id = accounts.get(record.account).id;
-        let mut event_record = EventRecord::after(record.last_event());
+        let mut event_record = EventRecord::with_previous(record.last_event());
         (event_record.id, event_record.timestamp) = (order.id, timestamp);
         (event_record.loan, event_record.on) = (slot, order.effective_on.get());
         if let LoanAction::Disburse(opening) = &order.act
@@ -333,12 +336,12 @@ impl LoanRegister {
             && opening.terms == agreement.loan_terms
         {
             event_record.set_form(record::FORM_FIRST_DRAW);
-            event_record.amount = events::to_u64(opening.amount);
+            event_record.amount = events::amount_to_u64(opening.amount);
         } else if let LoanAction::Repay { account_id: specified_account, amount, in_advance } = &order.act
             && (specified_account.is_zero() || *specified_account == account_id)
         {
             event_record.set_form(record::FORM_REPAYMENT);
-            event_record.amount = events::to_u64(*amount);
+            event_record.amount = events::amount_to_u64(*amount);
             event_record.flags = u8::from(!specified_account.is_zero());
             event_record.in_advance = events::encode_in_advance(*in_advance);
         } else {

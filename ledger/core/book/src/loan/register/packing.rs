@@ -16,15 +16,15 @@ impl LoanRegister {
 
     pub(crate) fn pack_moved(&mut self) {
         let mut has_moved = vec![false; self.len()];
-        for (slot, record) in self.records.resident() {
+        for (slot, record) in self.records.resident_records() {
             has_moved[slot] = record.has_moved_away();
         }
         let is_cold = |slot: LoanSlot| has_moved[to_usize(slot)];
-        self.records.pack(&|slot, _| has_moved[slot]);
-        self.facts.pack(&|slot, _| has_moved[slot]);
-        self.events.pack(&is_cold);
+        self.records.pack_cold_records(&|slot, _| has_moved[slot]);
+        self.facts.pack_cold_records(&|slot, _| has_moved[slot]);
+        self.events.pack_cold_events(&is_cold);
         self.packed_index.take_from(&mut self.index, &is_cold);
-        self.borrowers.shrink();
+        self.borrowers.shrink_to_fit();
     }
 
     pub(crate) fn release_unpacked(&mut self) {

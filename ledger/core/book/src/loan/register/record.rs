@@ -76,11 +76,11 @@ const _: () = assert!(size_of::<LoanRecord>() == 96);
 /// The loan records.
 pub(crate) type LoanTable = TieredTable<LoanRecord, { per_page::<LoanRecord>() }>;
 
-fn day(number: i32) -> Day {
+fn day_from_number(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MIN)
 }
 
-fn to_u64(money: Money) -> u64 {
+fn to_minor_units(money: Money) -> u64 {
     u64::try_from(money.get()).expect("an amount in a record is bounded and never negative")
 }
 
@@ -95,9 +95,9 @@ impl LoanRecord {
     }
 
     /// Returns the compact state, if the loan has one.
-    pub(crate) fn compact(&self) -> Option<CompactLoanState> {
+    pub(crate) fn compact_state(&self) -> Option<CompactLoanState> {
         (self.is_compact != 0).then(|| CompactLoanState {
-            disbursed_on: day(self.disbursed_on),
+            disbursed_on: day_from_number(self.disbursed_on),
             principal: to_money(self.principal),
             owed: to_money(self.owed),
             interest_paid: to_money(self.interest_paid),
@@ -105,7 +105,7 @@ impl LoanRecord {
             current_penalty_paid: to_money(self.late_paid),
             overdue_principal_days: u128::from(self.late_days),
             settled: self.settled,
-            as_of: day(self.as_of),
+            as_of: day_from_number(self.as_of),
         })
     }
 
@@ -113,11 +113,11 @@ impl LoanRecord {
     pub(crate) fn set_compact(&mut self, compact: &CompactLoanState) {
         self.is_compact = 1;
         self.disbursed_on = compact.disbursed_on.number();
-        self.principal = to_u64(compact.principal);
-        self.owed = to_u64(compact.owed);
-        self.interest_paid = to_u64(compact.interest_paid);
-        self.late_settled = to_u64(compact.settled_penalty_interest);
-        self.late_paid = to_u64(compact.current_penalty_paid);
+        self.principal = to_minor_units(compact.principal);
+        self.owed = to_minor_units(compact.owed);
+        self.interest_paid = to_minor_units(compact.interest_paid);
+        self.late_settled = to_minor_units(compact.settled_penalty_interest);
+        self.late_paid = to_minor_units(compact.current_penalty_paid);
         self.late_days = u64::try_from(compact.overdue_principal_days)
             .expect("bounded principal implies a bounded `late_days`");
         self.settled = compact.settled;
@@ -136,14 +136,14 @@ impl LoanRecord {
             *self;
         *self = Self { id, account, agreement, wakes_on, has_moved_away, ..Self::default() };
         (self.last_event, self.last_event_high) = (last_event, last_event_high);
-        self.owed = to_u64(owed.or_zero());
-        self.principal = to_u64(subsidy_allowance);
+        self.owed = to_minor_units(owed.or_zero());
+        self.principal = to_minor_units(subsidy_allowance);
         self.as_of = as_of.number();
         self.settled = if behaviour.records_posting_behaviour() { behaviour.get() } else { 0 };
     }
 
     /// Returns the behaviour version under which an expanded loan's position is posted.
-    pub(crate) fn behaviour(&self) -> Behaviour {
+    pub(crate) fn behaviour_version(&self) -> Behaviour {
         if self.is_compact == 0 { Behaviour::new(self.settled) } else { Behaviour::default() }
     }
 
@@ -179,8 +179,8 @@ impl LoanRecord {
     }
 
     /// Returns the date of the posted position.
-    pub(crate) fn as_of(&self) -> Day {
-        day(self.as_of)
+    pub(crate) fn position_date(&self) -> Day {
+        day_from_number(self.as_of)
     }
 
     /// Returns the next day on which the loan's position changes automatically on this shard.
@@ -265,13 +265,13 @@ const _: () = assert!(Behaviour::NEWEST.get() < 128, "an event stores its behavi
 
 impl EventRecord {
     /// Creates the record of a command that follows `previous` in its loan. Its form is [`FORM_BLOB`].
-    pub(crate) fn after(previous: Option<EventSlot>) -> Self {
+    pub(crate) fn with_previous(previous: Option<EventSlot>) -> Self {
         let (previous, high) = pack_event_link(previous);
         Self { previous, form: high << STORAGE_FORM_BITS, ..Self::default() }
     }
 
     /// Returns the slot of the loan's previous event.
-    pub(crate) fn previous(&self) -> Option<EventSlot> {
+    pub(crate) fn previous_slot(&self) -> Option<EventSlot> {
         unpack_event_link(self.previous, self.form >> STORAGE_FORM_BITS)
     }
 
@@ -312,15 +312,15 @@ mod tests {
     #[test]
     fn links_address_more_than_four_billion_events() {
         for slot in [0, 7, (1 << 32) - 2, (1 << 32) - 1, 1 << 32, (1 << EVENT_LINK_BITS) - 2] {
-            let mut event = EventRecord::after(Some(slot));
+            let mut event = EventRecord::with_previous(Some(slot));
             event.set_form(FORM_REPAYMENT);
-            assert_eq!((event.previous(), event.storage_form()), (Some(slot), FORM_REPAYMENT));
+            assert_eq!((event.previous_slot(), event.storage_form()), (Some(slot), FORM_REPAYMENT));
             let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
             loan.set_last_event(slot);
             loan.set_moved_away(true);
             loan.set_expanded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);
             assert_eq!((loan.last_event(), loan.has_moved_away()), (Some(slot), true));
         }
-        assert_eq!(EventRecord::after(None), EventRecord::default());
+        assert_eq!(EventRecord::with_previous(None), EventRecord::default());
     }
 }

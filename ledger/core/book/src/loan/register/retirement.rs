@@ -7,7 +7,7 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::record::FORM_BLOB;
-use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, customer, to_usize};
+use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
 use crate::loan::record::Loan;
@@ -46,12 +46,12 @@ impl LoanRegister {
     /// Returns the slots that the stored index has for a loan id.
     #[inline]
     pub(super) fn stored_slots_of(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
-        stored_slots(self.records.ids[INDEX_BY_ID].find(id))
+        stored_slots(self.records.ids[INDEX_BY_ID].find_slots(id))
     }
 
     /// Returns the served loans of an account, in order of creation.
     pub(crate) fn slots_of_account(&self, account: AccountSlot) -> impl Iterator<Item = LoanSlot> {
-        let stored = stored_slots(self.records.ids[INDEX_BY_ACCOUNT].find(u128::from(account.get())));
+        let stored = stored_slots(self.records.ids[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())));
         let recent = (self.records.indexed..self.len()).map(to_slot);
         stored.chain(recent).filter(move |slot| {
             let record = self.records.read(to_usize(*slot));
@@ -61,7 +61,10 @@ impl LoanRegister {
 
     /// Returns the served loans that are not retired. These include every loan with an outstanding amount.
     pub(crate) fn active_slots(&self) -> impl Iterator<Item = LoanSlot> {
-        self.records.resident().filter(|(_, record)| !record.has_moved_away()).map(|(slot, _)| to_slot(slot))
+        self.records
+            .resident_records()
+            .filter(|(_, record)| !record.has_moved_away())
+            .map(|(slot, _)| to_slot(slot))
     }
 
     /// Moves the ids of a batch of old events into the stored indexes, and adds the loans that they opened.
@@ -107,7 +110,7 @@ impl LoanRegister {
         let blobs = &mut self.events.blobs;
         let in_blobs = evicted.iter().filter(|(_, event)| event.storage_form() == FORM_BLOB);
         let lines: Vec<usize> =
-            in_blobs.filter_map(|(_, event)| blobs.lines_at(event.amount)).flatten().collect();
+            in_blobs.filter_map(|(_, event)| blobs.entry_line_range(event.amount)).flatten().collect();
         blobs.lines.evict(&lines);
         Some(page + 1)
     }
@@ -123,7 +126,7 @@ impl Loans {
     fn can_retire(&self, slot: LoanSlot, record: &LoanRecord, horizon: Day) -> bool {
         let is_inactive = record.wakes_on().is_none()
             && record.principal_towards_limits().is_zero()
-            && record.as_of() <= horizon;
+            && record.position_date() <= horizon;
         let has_ended = |loan: &Loan| {
             let state = self.life(loan);
             state.sold.is_some() || state.charged_off.is_some() || !state.outstanding().total().is_positive()
@@ -132,7 +135,7 @@ impl Loans {
             && (record.has_moved_away() || self.first_unpaid_on(slot).is_none())
             && self.register.expanded.get(&slot).is_none_or(|loan| {
                 loan.subsidy_held.is_zero()
-                    && !self.register.unsettled.contains(&(customer(loan.account_id), slot))
+                    && !self.register.unsettled.contains(&(customer_id_of(loan.account_id), slot))
                     && (record.has_moved_away() || has_ended(loan))
             })
     }
@@ -148,11 +151,11 @@ impl Loans {
         let page = records.next_resident_page(from, records.indexed)?;
         let slots = records.select_cold_slots(page, &|slot, record| {
             self.can_retire(to_slot(slot), record, horizon)
-                && self.changed_at(to_slot(slot)) <= recorded_through
+                && self.last_command_timestamp(to_slot(slot)) <= recorded_through
         });
         for (index, record) in self.register.records.evict(&slots) {
             let (hash, slot) = (hash_of(record.id), to_slot(index));
-            self.register.index.discard(hash, slot);
+            self.register.index.remove_if_present(hash, slot);
             self.register.expanded.remove(&slot);
         }
         Some(page + 1)
@@ -160,7 +163,7 @@ impl Loans {
 
     /// Rebuilds a loan that is not among the expanded loans in memory: it has a compact state, or it was retired.
     pub(crate) fn load_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
-        if self.register.record(slot).compact().is_some() {
+        if self.register.record(slot).compact_state().is_some() {
             return self.rebuild_loan(slot, accounts);
         }
         let loan = self.rebuild_expanded(slot, accounts);

@@ -56,7 +56,7 @@ pub(crate) struct LoanTables {
 
 impl LoanTables {
     /// Creates tables for the given record counts.
-    pub(crate) fn of(counts: LoanTableRecordCounts) -> Self {
+    pub(crate) fn for_record_counts(counts: LoanTableRecordCounts) -> Self {
         let (ids, event_ids) =
             (RestoredIndex::for_id_count(counts.loans), RestoredIndex::for_id_count(counts.events));
         Self { counts, ids, event_ids, ..Self::default() }
@@ -102,7 +102,7 @@ impl LoanTables {
         let mut ids = Vec::new();
         for (slot, event) in events.take_while(|(slot, _)| *slot < self.counts.events) {
             self.has_invalid_event |=
-                u64::from(event.loan) >= self.counts.loans || event.previous() >= Some(slot);
+                u64::from(event.loan) >= self.counts.loans || event.previous_slot() >= Some(slot);
             if slot >= first_recent {
                 self.highest_event.record(event.id);
                 ids.push((event.id, index_value(slot)));
@@ -152,7 +152,7 @@ macro_rules! each_table {
 }
 
 impl LoanRegister {
-    pub(crate) fn counts(&self) -> LoanTableRecordCounts {
+    pub(crate) fn record_counts(&self) -> LoanTableRecordCounts {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
         LoanTableRecordCounts {
             loans: count(self.records.len()),
@@ -205,7 +205,7 @@ impl LoanRegister {
         };
         let agreements = InternedLoanAgreements::restore(terms, version)?;
         let is_within = |slot: u32, len: usize| to_usize(slot) < len;
-        let is_valid = records.resident().all(|(_, record)| {
+        let is_valid = records.resident_records().all(|(_, record)| {
             is_within(record.account.get(), accounts.len())
                 && is_within(record.agreement, agreements.len())
                 && record.last_event().is_none_or(|event| event < to_event_slot(events.len()))
@@ -237,7 +237,7 @@ impl LoanRegister {
     /// Derives the state from the records. Returns `None` if a record has a state that its contract does not
     /// allow.
     fn derive_state(&self, accounts: &Accounts) -> Option<DerivedState> {
-        let records = || self.records.resident().map(|(slot, record)| (to_slot(slot), record));
+        let records = || self.records.resident_records().map(|(slot, record)| (to_slot(slot), record));
         let list = || {
             let open = records()
                 .filter(|(_, record)| record.principal_towards_limits().is_positive())
@@ -254,7 +254,7 @@ impl LoanRegister {
                     let count: &mut u32 = open.entry(agreement.product_id).or_default();
                     *count = count.checked_add(1)?;
                 }
-                if record.compact().is_none() {
+                if record.compact_state().is_none() {
                     expanded.push(slot);
                 } else if agreement.ordinary.is_none() {
                     return None;
@@ -275,7 +275,7 @@ impl FieldWriter {
         self.u128(money.get().cast_unsigned());
     }
 
-    fn accruals(&mut self, accruals: &ProductUnbilledInterest) {
+    fn unbilled_interest(&mut self, accruals: &ProductUnbilledInterest) {
         self.count(accruals.lines.len());
         for (rate, line) in &accruals.lines {
             self.u128(rate.numerator);
@@ -329,13 +329,13 @@ impl Loans {
         for product_entry in self.products.values() {
             writer.count(product_entry.versions.len());
             for version in &product_entry.versions {
-                writer.product(version);
+                writer.loan_product(version);
             }
             for role in Role::ALL {
                 writer.signed_money(product_entry.posted[*role]);
             }
             writer.signed_money(product_entry.exposure);
-            writer.accruals(&product_entry.accruals);
+            writer.unbilled_interest(&product_entry.accruals);
         }
         writer.u32(u32::try_from(self.blocked_products.len()).unwrap_or(u32::MAX));
         for id in &self.blocked_products {
@@ -409,11 +409,11 @@ impl Loans {
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Result<Self, String> {
-        Self::assemble(bytes, tables, accounts)
+        Self::from_snapshot_parts(bytes, tables, accounts)
             .ok_or_else(|| "the loans in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
-    fn assemble(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
+    fn from_snapshot_parts(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
         loans.register = LoanRegister::restore(tables, &loans.products, accounts)?;
         let DerivedState { borrowers, open, additional, expanded } = loans.register.derive_state(accounts)?;
@@ -437,7 +437,7 @@ impl Loans {
     /// Rebuilds an expanded loan from its commands.
     pub(super) fn rebuild_expanded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
         let mut loan = self.rebuild_loan(slot, accounts);
-        let as_of = self.register.record(slot).as_of();
+        let as_of = self.register.record(slot).position_date();
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;
         (loan.posted, loan.unbilled) = (outlook.position, outlook.unbilled);
         loan.subsidy_held = outlook.subsidy_held;

@@ -4,7 +4,7 @@
 //! **Invariant.** The list contains exactly those of these loans that have no compact state. It is derived
 //! from the loans and is not stored in checkpoints.
 
-use super::{LoanRegister, LoanSlot, customer, to_usize};
+use super::{LoanRegister, LoanSlot, customer_id_of, to_usize};
 use crate::loan::control::Role;
 use crate::loan::record::Loan;
 
@@ -16,7 +16,7 @@ impl LoanRegister {
     /// Stores a loan that has no compact state. Its record must already show the outstanding principal.
     pub(crate) fn insert_expanded(&mut self, slot: LoanSlot, loan: Loan) {
         let owes_principal = !self.records.get(to_usize(slot)).principal_towards_limits().is_zero();
-        let borrower = (customer(loan.account_id), slot);
+        let borrower = (customer_id_of(loan.account_id), slot);
         if !owes_principal && NON_PRINCIPAL_ROLES.iter().any(|role| !loan.posted[*role].is_zero()) {
             self.unsettled.insert(borrower);
         } else {
@@ -28,7 +28,7 @@ impl LoanRegister {
     /// Removes the expanded form of a loan that has returned to the compact state.
     pub(crate) fn remove_expanded(&mut self, slot: LoanSlot) {
         if let Some(loan) = self.expanded.remove(&slot) {
-            self.unsettled.remove(&(customer(loan.account_id), slot));
+            self.unsettled.remove(&(customer_id_of(loan.account_id), slot));
         }
     }
 

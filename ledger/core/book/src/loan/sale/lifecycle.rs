@@ -10,7 +10,7 @@ use fen_terms::Day;
 impl LoanLifecycle<'_> {
     /// Sells the loan, at its carrying amount unless a price is given.
     pub(in crate::loan) fn sell(&mut self, owner: u128, price: Option<Money>, on: Day) {
-        let (earned, accrued) = (income_earned_until(self, on), self.accrued_by(on));
+        let (earned, accrued) = (income_earned_until(self, on), self.unbilled_interest_before(on));
         self.sold = Some(Sold { owner, on, earned, accrued });
         self.sale_price = price.map(|price| {
             let outstanding = self.outstanding();

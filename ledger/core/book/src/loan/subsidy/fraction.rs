@@ -27,7 +27,7 @@ impl SubsidisedInterest {
         self.interest += interest;
     }
 
-    fn fraction(self) -> Option<BigRational> {
+    fn average_subsidy_fraction(self) -> Option<BigRational> {
         self.interest.is_positive().then(|| self.subsidy / self.interest)
     }
 }
@@ -63,7 +63,7 @@ impl LoanLifecycle<'_> {
         }
         let mut sum = self.deferred_subsidised_interest(index);
         self.add_period_interest(&mut sum, index, days, self.terms.rate);
-        sum.fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
+        sum.average_subsidy_fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
     /// Like [`Self::subsidy_fraction`], without the interest that earlier periods deferred.
@@ -72,7 +72,7 @@ impl LoanLifecycle<'_> {
         if self.has_earlier_rate(index) {
             self.add_period_interest(&mut sum, index, days, self.terms.rate);
         }
-        sum.fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
+        sum.average_subsidy_fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
     /// Returns the days of a row that a settlement on a date charges.

@@ -11,7 +11,7 @@ use num_rational::BigRational;
 impl LoanLifecycle<'_> {
     /// Assigns each row the subsidised part of its interest, in due date order, up to the loan's allowance.
     /// Interest that the borrower has already paid stays paid.
-    pub(in crate::loan) fn subsidise(&mut self) {
+    pub(in crate::loan) fn assign_subsidy_to_rows(&mut self) {
         if self.contract.subsidy.is_none() {
             return;
         }
@@ -68,7 +68,7 @@ impl LoanLifecycle<'_> {
     pub(in crate::loan) fn fix_settled_subsidy(&mut self, on: Day) {
         let Some(index) = self.current_instalment_index(on) else { return };
         if let Some(row) = self.rows.get(index).filter(|_| self.has_earlier_rate(index)) {
-            self.fixed_subsidies.insert(row.key, self.subsidy_on(row.due.interest, index, on));
+            self.fixed_subsidies.insert(row.key, self.subsidy_on_interest(row.due.interest, index, on));
             self.keep_period_subsidy_fraction(index, self.days_charged_by_settlement(index, on));
         }
     }
@@ -85,7 +85,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the subsidy on a row's interest up to a day, given the subsidy already used by earlier rows.
-    pub(in crate::loan) fn subsidy_on(&self, interest: Money, rows_before: usize, on: Day) -> Money {
+    pub(in crate::loan) fn subsidy_on_interest(&self, interest: Money, rows_before: usize, on: Day) -> Money {
         // The days after an early settlement bear no interest, so their rates must not change its subsidy.
         let is_fixed =
             |row: &&Row| self.fixed_subsidies.contains_key(&row.key) || self.has_earlier_rate(rows_before);
@@ -111,7 +111,7 @@ impl LoanLifecycle<'_> {
             return Money::ZERO;
         }
         let accrued = self.instalment_interest_to(index, on);
-        let subsidy = self.subsidy_on(accrued, index, on);
+        let subsidy = self.subsidy_on_interest(accrued, index, on);
         if paid >= accrued - subsidy {
             return subsidy;
         }

@@ -1,8 +1,8 @@
 //! The encoding of security messages for the log, and of links and commitments for checkpoints.
 
 use super::{
-    BorrowerLinkState, CrossShardLoanSecurity, PartyCommitment, PartyRole, SecurityLink, SecurityLinkReport,
-    SecurityLinkRequest, SecurityMessage, SecurityPayload as Payload,
+    CrossShardLoanSecurity, PartyCommitment, PartyRole, RemoteSecurityBorrowerState, SecurityLink,
+    SecurityLinkReport, SecurityLinkRequest, SecurityMessage, SecurityPayload as Payload,
 };
 use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;
@@ -188,7 +188,12 @@ impl CrossShardLoanSecurity {
             let (applied, called) = (read_amount(reader)?, read_amount(reader)?);
             Some((
                 link,
-                BorrowerLinkState { request, applied, called, available: reader.optional(read_amount)? },
+                RemoteSecurityBorrowerState {
+                    request,
+                    applied,
+                    called,
+                    available: reader.optional(read_amount)?,
+                },
             ))
         })?;
         let unacknowledged = (0..reader.u32()?).map(|_| read_link(reader)).collect::<Option<_>>()?;

@@ -45,7 +45,7 @@ impl LoanPlanner<'_> {
         product: &Product,
         line: Money,
     ) -> Result<(), Status> {
-        let full_draw = self.event(operation, loan.opened_on, EventKind::Disburse { amount: line });
+        let full_draw = self.build_event(operation, loan.opened_on, EventKind::Disburse { amount: line });
         Loans::evaluate_with_product(loan, product, &[full_draw], loan.opened_on, self.loans.behaviour)
             .map(|_| ())
     }
@@ -73,10 +73,13 @@ impl LoanPlanner<'_> {
         let account = self.check_account(loan.account_id, product)?;
         let product = if loan.events.is_empty() { product } else { self.loans.product_of(&loan) };
         let exposure_before = if is_new { Money::ZERO } else { self.exposure_of(operation.loan_id) };
-        loan.push_event(self.event(operation, on, EventKind::Disburse { amount }), self.loans.behaviour);
+        loan.push_event(
+            self.build_event(operation, on, EventKind::Disburse { amount }),
+            self.loans.behaviour,
+        );
         loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
-        let draws = draws_of(&loan);
+        let draws = draw_amounts(&loan);
         let drawn = draws.iter().copied().sum();
         let used = match self.loans.product(loan.product_id).map(|product| product.line) {
             Some(LineKind::ClosedEnd) => drawn,
@@ -139,11 +142,11 @@ impl LoanPlanner<'_> {
         let register = &self.loans.register;
         let version = self.loans.product_version(product.id).unwrap_or(0);
         let agreement_index =
-            register.agreements.find(product.id, version, &opening.terms, self.loans.behaviour);
+            register.agreements.find_number(product.id, version, &opening.terms, self.loans.behaviour);
         let Some(agreement_index) = agreement_index else { return Ok(None) };
         let Some(ordinary) = &register.agreements.get(agreement_index).ordinary else { return Ok(None) };
         let target = CompactLoanTarget::New { agreement: agreement_index, account };
-        if !ordinary.supports(amount, on) {
+        if !ordinary.can_calculate_schedule(amount, on) {
             return Ok(None);
         }
         let mut run = CompactLoan::load(CompactLoanState::new(amount, on), ordinary);
@@ -159,7 +162,7 @@ impl LoanPlanner<'_> {
             count: 1,
         };
         self.check_limits(product.id, &draw)?;
-        let unbilled = (UnbilledAccrual::default(), run.unbilled());
+        let unbilled = (UnbilledAccrual::default(), run.unbilled_accrual());
         let entry = RegisterUpdate::CompactState {
             target,
             compact: run.compact,
@@ -225,7 +228,7 @@ pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
 }
 
 /// Returns the amounts of a loan's draws, in order of arrival.
-fn draws_of(loan: &Loan) -> Vec<Money> {
+fn draw_amounts(loan: &Loan) -> Vec<Money> {
     let amount =
         |event: &Event| if let EventKind::Disburse { amount } = event.kind { Some(amount) } else { None };
     loan.events.iter().filter_map(amount).collect()

@@ -10,7 +10,7 @@ use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::product::{Product, ProductId};
 use crate::loan::record::Loan;
-use crate::loan::register::{Borrower, customer};
+use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::loan::row::RowKind;
 use crate::loan::status::LoanStatus as Status;
 use crate::quantity::AccountId;
@@ -57,7 +57,7 @@ impl LoanPlanner<'_> {
         }
         let specified_account = operation.act.account().unwrap_or(AccountId::ZERO);
         let borrower = self.loans.register.slot_of(operation.loan_id);
-        let borrower = borrower.map(|slot| self.accounts.get(self.loans.register.account(slot)).id);
+        let borrower = borrower.map(|slot| self.accounts.get(self.loans.register.account_slot(slot)).id);
         let is_closed =
             borrower.into_iter().chain([specified_account]).any(|account| customers.is_closed(account));
         if is_closed { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
@@ -117,8 +117,8 @@ impl LoanPlanner<'_> {
             return Err(Status::ProductEnded);
         }
         let owed = if limits.borrowers.is_some() || limits.exposure_per_borrower.is_some() {
-            let borrower = Borrower { product_id, customer: customer(draw.account_id) };
-            self.loans.register.owed_by(borrower, self.accounts)
+            let borrower = BorrowerKey { product_id, customer: customer_id_of(draw.account_id) };
+            self.loans.register.principal_owed_by(borrower, self.accounts)
         } else {
             None
         };
@@ -165,11 +165,13 @@ fn new_maturity(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
         EventKind::ShiftDueDate { from, to } if to > from => {
             let state = state()?;
             let later = state.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > from);
-            (to, u32::try_from(later.count()).ok()?, state.period()?)
+            (to, u32::try_from(later.count()).ok()?, state.instalment_period()?)
         }
-        EventKind::Restructure { first_due_on, periods, period, .. } => {
-            (first_due_on, u32::from(periods.saturating_sub(1)), period.or_else(|| state()?.period())?)
-        }
+        EventKind::Restructure { first_due_on, periods, period, .. } => (
+            first_due_on,
+            u32::from(periods.saturating_sub(1)),
+            period.or_else(|| state()?.instalment_period())?,
+        ),
         _ => return None,
     };
     Some(first.plus_periods(period, later).unwrap_or(Day::MAX))

@@ -112,10 +112,10 @@ pub(crate) struct LoanPlanner<'a> {
 }
 
 /// A rejection status, with the original timestamp if the operation was already applied.
-pub(crate) type Rejection = (Status, Option<Timestamp>);
+pub(crate) type LoanRejection = (Status, Option<Timestamp>);
 
 impl LoanPlanner<'_> {
-    pub(crate) fn plan(&self, operation: &LoanOrder) -> Result<LoanPlan, Rejection> {
+    pub(crate) fn plan(&self, operation: &LoanOrder) -> Result<LoanPlan, LoanRejection> {
         self.check_identity(operation)?;
         let mut plan = self.plan_new(operation).map_err(|status| (status, None))?;
         plan.sale_gain = self.sale_gain_change(&plan);
@@ -127,7 +127,7 @@ impl LoanPlanner<'_> {
             RegisterUpdate::Expanded { loan, evaluation, .. } => (&loan.unbilled, &evaluation.unbilled),
         };
         let [before, after] =
-            [before, after].map(|unbilled| unbilled.started_by(plan.today, self.loans.behaviour));
+            [before, after].map(|unbilled| unbilled.without_later_balances(plan.today, self.loans.behaviour));
         plan.accrued = accruals.total_change_if_replaced(&before, &after, plan.today);
         Ok(plan)
     }
@@ -146,7 +146,7 @@ impl LoanPlanner<'_> {
         gain(loan) - self.loans.loan(loan.id, self.accounts).map_or(Money::ZERO, |before| gain(&before))
     }
 
-    fn check_identity(&self, operation: &LoanOrder) -> Result<(), Rejection> {
+    fn check_identity(&self, operation: &LoanOrder) -> Result<(), LoanRejection> {
         if operation.id == 0 || operation.loan_id == 0 {
             return Err((Status::IdMustNotBeZero, None));
         }
@@ -236,7 +236,7 @@ impl LoanPlanner<'_> {
         Ok(slot)
     }
 
-    fn event(&self, operation: &LoanOrder, on: Day, kind: EventKind) -> Event {
+    fn build_event(&self, operation: &LoanOrder, on: Day, kind: EventKind) -> Event {
         Event { id: operation.id, effective_on: on, sequence: self.sequence, kind }
     }
 
@@ -247,7 +247,7 @@ impl LoanPlanner<'_> {
         today: Day,
     ) -> Result<LoanPlan, Status> {
         let loan = self.loans.loan(operation.loan_id, self.accounts).ok_or(Status::LoanNotFound)?;
-        let event = self.loans.register.events.find(event_id).ok_or(Status::EventNotFound)?;
+        let event = self.loans.register.events.find_slot(event_id).ok_or(Status::EventNotFound)?;
         let reversed = self.loans.register.order_at(event, self.accounts);
         if reversed.loan_id != operation.loan_id {
             return Err(Status::EventHasDifferentLoan);
@@ -307,13 +307,13 @@ impl LoanPlanner<'_> {
     ) -> Result<LoanPlan, Status> {
         let slot = self.loans.register.slot_of(operation.loan_id).ok_or(Status::LoanNotFound)?;
         let agreement = self.loans.register.agreement(slot);
-        let product = self.loans.version(agreement.product_id, agreement.version);
+        let product = self.loans.product_at_version(agreement.product_id, agreement.version);
         let signed = |payment| if payment == LoanPaymentDirection::Collected { amount } else { -amount };
         let moved = operation.act.account().zip(operation.act.operation().spec().payment.map(signed));
         let external = match moved {
             // The loan's own account needs no lookup.
             Some((specified, money)) if specified.is_zero() => {
-                Some((self.check_account_in(self.loans.register.account(slot), product)?, money))
+                Some((self.check_account_in(self.loans.register.account_slot(slot), product)?, money))
             }
             Some((specified, money)) => Some((self.check_account(specified, product)?, money)),
             None => None,
@@ -336,7 +336,7 @@ impl LoanPlanner<'_> {
         self.check_state(&loan, operation, (on, amount))?;
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
         let within_limits = self.check_new_terms(&loan, &kind, on);
-        loan.push_event(self.event(operation, on, kind), self.loans.behaviour);
+        loan.push_event(self.build_event(operation, on, kind), self.loans.behaviour);
         if matches!(operation.act, LoanAction::Reschedule(_))
             && loan.contract.behaviour.recalculates_subsidy_on_reschedule()
         {
@@ -361,7 +361,7 @@ impl LoanPlanner<'_> {
         else {
             return Ok(None);
         };
-        let (before, earned_before) = (run.control_account_position(), run.unbilled());
+        let (before, earned_before) = (run.control_account_position(), run.unbilled_accrual());
         run.advance_to(on);
         let origination_behaviour = self.loans.register.agreement(slot).contract.behaviour;
         if run.is_closed() {
@@ -380,11 +380,11 @@ impl LoanPlanner<'_> {
         {
             return Ok(None);
         }
-        if run.pay(amount, in_advance).is_none() {
+        if run.apply_repayment(amount, in_advance).is_none() {
             return Ok(None);
         }
         run.advance_to(today);
-        let unbilled = (earned_before, run.unbilled());
+        let unbilled = (earned_before, run.unbilled_accrual());
         let (compact, wakes_on) = (run.compact, run.next_change());
         let entry = RegisterUpdate::CompactState {
             target: CompactLoanTarget::Existing(slot),

@@ -94,7 +94,7 @@ impl LoanPlanner<'_> {
         action: &LoanAction,
     ) -> Result<(), Status> {
         let LoanAction::Waive { event_id, forgive: None } = action else { return Ok(()) };
-        let event = self.loans.register.events.find(*event_id).ok_or(Status::EventNotFound)?;
+        let event = self.loans.register.events.find_slot(*event_id).ok_or(Status::EventNotFound)?;
         if self.loans.register.record(self.loans.register.events.record(event).loan).id != loan.id {
             return Err(Status::EventHasDifferentLoan);
         }

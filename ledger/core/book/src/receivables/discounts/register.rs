@@ -21,7 +21,7 @@ pub(super) struct PurchasedClaimPart {
 impl Receivables {
     /// Returns the discounts on the parts of a claim that an account bought and still holds, disposing of its
     /// oldest parts first. `without` excludes one assignment.
-    pub(crate) fn bought_by(
+    pub(crate) fn discounts_on_held_parts(
         &self,
         claim: u32,
         holder: AccountId,
@@ -33,8 +33,8 @@ impl Receivables {
             let assignment = *self.assignment(index);
             next = assignment.next;
             if without == Some(index)
-                || assignment.has(FLAG_PAYMENT_IN_FLIGHT)
-                || assignment.has(FLAG_PAYMENT_REJECTED)
+                || assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT)
+                || assignment.has_state_flag(FLAG_PAYMENT_REJECTED)
             {
                 continue;
             }
@@ -43,7 +43,7 @@ impl Receivables {
                 remove_fifo(&mut held, assignment.amount);
             }
             if assignment.to == holder && assignment.kind() != Some(Hand::Paid) {
-                let discount = if assignment.has(BOUGHT_BY_BANK) {
+                let discount = if assignment.has_state_flag(BOUGHT_BY_BANK) {
                     assignment.amount.saturating_sub(assignment.price)
                 } else {
                     0
@@ -80,10 +80,10 @@ impl Receivables {
             // By the invariant, a holder without lines has no discount. That is the common case, and it
             // avoids scanning the claim's history.
             let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
-            let buys = holder == to && assignment.has(BOUGHT_BY_BANK);
+            let buys = holder == to && assignment.has_state_flag(BOUGHT_BY_BANK);
             let lines = |without| {
                 if has_lines || buys {
-                    self.bought_by(claim, holder, without)
+                    self.discounts_on_held_parts(claim, holder, without)
                 } else {
                     DiscountsByAccrualPeriod::new()
                 }
@@ -121,7 +121,7 @@ impl Receivables {
     /// Records that the amount due at the start of a day has been posted.
     pub(crate) fn mark_posted(&mut self, holder: AccountId, day: i32) {
         let Some(earned) = self.discounts.get_mut(&holder) else { return };
-        (earned.posted, earned.due) = (earned.earned_by(day), 0);
+        (earned.posted, earned.due) = (earned.discount_earned_by(day), 0);
         if earned.lines.is_empty() {
             self.discounts.remove(&holder);
         }
@@ -140,7 +140,7 @@ impl Receivables {
                 continue;
             }
             for holder in self.discounts.keys() {
-                for (days, discount) in self.bought_by(index, *holder, None) {
+                for (days, discount) in self.discounts_on_held_parts(index, *holder, None) {
                     let line = moved.entry(*holder).or_default().entry(days).or_default();
                     *line = line.saturating_add(discount);
                 }
@@ -163,7 +163,7 @@ impl Receivables {
 /// If an assignment reverses a sale, makes the part of that sale the first to leave.
 fn move_reversed_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
     let is_reversed = |part: &PurchasedClaimPart| {
-        assignment.has(FLAG_CANCELS_DISCOUNT)
+        assignment.has_state_flag(FLAG_CANCELS_DISCOUNT)
             && attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()
     };
     if let Some(part) = held.iter().rposition(is_reversed).and_then(|position| held.remove(position)) {

@@ -23,32 +23,32 @@ impl SeededRng {
         mixed ^ (mixed >> 31)
     }
 
-    pub(super) fn below(&mut self, limit: u64) -> u64 {
+    pub(super) fn next_below(&mut self, limit: u64) -> u64 {
         self.next() % limit
     }
 
-    fn coin(&mut self) -> bool {
+    fn next_bool(&mut self) -> bool {
         self.next() & 1 == 1
     }
 }
 
 /// A sector that has been written since it was last durable.
-struct Volatile {
+struct VolatileSector {
     before: [u8; SECTOR_BYTES],
     /// Whether a sync of this sector has failed. Later syncs then skip it.
     sync_failed: bool,
 }
 
 #[derive(Default)]
-pub(super) struct Content {
+pub(super) struct MemoryFileContent {
     written: Vec<u8>,
-    volatile: BTreeMap<usize, Volatile>,
+    volatile: BTreeMap<usize, VolatileSector>,
     durable_size: usize,
 }
 
-impl Content {
+impl MemoryFileContent {
     /// Returns a copy in which all bytes are durable.
-    pub(super) fn image(&self) -> Self {
+    pub(super) fn durable_copy(&self) -> Self {
         Self { written: self.written.clone(), volatile: BTreeMap::new(), durable_size: self.written.len() }
     }
 
@@ -74,7 +74,7 @@ impl Content {
 
     pub(super) fn write(&mut self, buffer: &[u8], offset: u64) -> io::Result<()> {
         self.extend(offset + buffer.len() as u64)?;
-        for (start, chunk) in sectors(buffer, offset)? {
+        for (start, chunk) in split_into_sectors(buffer, offset)? {
             self.write_sector(start, chunk);
         }
         Ok(())
@@ -82,8 +82,8 @@ impl Content {
 
     /// Writes a seeded random subset of the sectors.
     pub(super) fn write_torn(&mut self, buffer: &[u8], offset: u64, rng: &mut SeededRng) -> io::Result<()> {
-        for (start, chunk) in sectors(buffer, offset)? {
-            if rng.coin() {
+        for (start, chunk) in split_into_sectors(buffer, offset)? {
+            if rng.next_bool() {
                 self.extend((start + chunk.len()) as u64)?;
                 self.write_sector(start, chunk);
             }
@@ -97,7 +97,7 @@ impl Content {
         let last = self.written.len().min(first + SECTOR_BYTES);
         let mut before = [0; SECTOR_BYTES];
         before[..last - first].copy_from_slice(&self.written[first..last]);
-        let volatile = self.volatile.entry(sector).or_insert(Volatile { before, sync_failed: false });
+        let volatile = self.volatile.entry(sector).or_insert(VolatileSector { before, sync_failed: false });
         volatile.sync_failed = false;
         self.written[start..start + chunk.len()].copy_from_slice(chunk);
     }
@@ -113,9 +113,9 @@ impl Content {
         }
     }
 
-    pub(super) fn crash(&mut self, rng: &mut SeededRng) {
+    pub(super) fn simulate_power_loss(&mut self, rng: &mut SeededRng) {
         for (sector, volatile) in core::mem::take(&mut self.volatile) {
-            if rng.coin() {
+            if rng.next_bool() {
                 continue;
             }
             let first = sector * SECTOR_BYTES;
@@ -124,17 +124,17 @@ impl Content {
         }
         let grown = self.written.len() - self.durable_size;
         if grown > 0 {
-            let surviving = match rng.below(3) {
+            let surviving = match rng.next_below(3) {
                 0 => 0,
                 1 => grown,
-                _ => usize::try_from(rng.below(grown as u64)).unwrap_or(0),
+                _ => usize::try_from(rng.next_below(grown as u64)).unwrap_or(0),
             };
             self.written.truncate(self.durable_size + surviving);
         }
         self.durable_size = self.written.len();
     }
 
-    pub(super) fn flip(&mut self, offset: u64, bit: u8) -> bool {
+    pub(super) fn flip_bit(&mut self, offset: u64, bit: u8) -> bool {
         let byte = usize::try_from(offset).ok().and_then(|offset| self.written.get_mut(offset));
         match byte {
             Some(byte) => {
@@ -147,7 +147,7 @@ impl Content {
 }
 
 /// Splits a write at sector boundaries and returns the chunks with their offsets.
-fn sectors(buffer: &[u8], offset: u64) -> io::Result<Vec<(usize, &[u8])>> {
+fn split_into_sectors(buffer: &[u8], offset: u64) -> io::Result<Vec<(usize, &[u8])>> {
     let mut start = usize::try_from(offset).map_err(|_| io::ErrorKind::FileTooLarge)?;
     let mut rest = buffer;
     let mut chunks = Vec::with_capacity(buffer.len() / SECTOR_BYTES + 2);

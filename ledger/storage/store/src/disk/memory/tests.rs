@@ -1,6 +1,6 @@
 use super::*;
 
-fn bytes(disk: &MemoryDisk, path: &str) -> Vec<u8> {
+fn read_file_bytes(disk: &MemoryDisk, path: &str) -> Vec<u8> {
     let file = disk.open(Path::new(path)).unwrap();
     let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
     file.read_at(&mut bytes, 0).unwrap();
@@ -22,8 +22,8 @@ fn crash_keeps_any_subset_of_sectors() {
         let disk = MemoryDisk::new();
         let file = durable_file(&disk, "file", 1536);
         file.write_at(&[b'x'; 1536], 0).unwrap();
-        disk.crash(seed);
-        let surviving = bytes(&disk, "file");
+        disk.simulate_power_loss(seed);
+        let surviving = read_file_bytes(&disk, "file");
         assert_eq!(surviving.len(), 1536);
         for sector in surviving.chunks(512) {
             assert!(sector.iter().all(|byte| *byte == sector[0]), "a sector is written atomically");
@@ -43,8 +43,8 @@ fn synced_data_survives_and_crashes_are_deterministic() {
             file.write_at(b"kept", 700).unwrap();
             file.sync().unwrap();
             file.write_at(&[b'x'; 3000], 4000).unwrap();
-            disk.crash(seed);
-            bytes(&disk, "file")
+            disk.simulate_power_loss(seed);
+            read_file_bytes(&disk, "file")
         };
         let surviving = run();
         assert_eq!(surviving, run());
@@ -62,8 +62,8 @@ fn unsynced_directory_changes_survive_as_a_prefix() {
         disk.create(Path::new("b")).unwrap();
         disk.rename(Path::new("b"), Path::new("a")).unwrap();
         disk.create(Path::new("c")).unwrap();
-        disk.crash(seed);
-        seen.insert((disk.list(Path::new("")).unwrap(), bytes(&disk, "a").len()));
+        disk.simulate_power_loss(seed);
+        seen.insert((disk.list(Path::new("")).unwrap(), read_file_bytes(&disk, "a").len()));
     }
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     let expected = [(names(&["a"]), 0), (names(&["a"]), 1), (names(&["a", "b"]), 1), (names(&["a", "c"]), 0)];
@@ -76,11 +76,15 @@ fn retrying_a_failed_sync_does_not_persist_data() {
         let disk = MemoryDisk::new();
         let file = durable_file(&disk, "file", 512);
         file.write_at(b"x", 0).unwrap();
-        disk.fail(InjectedFault { call: Some(Call::Sync), after: 0, effect: Effect::Fail });
+        disk.inject_fault(InjectedFault {
+            call: Some(DiskCallKind::Sync),
+            after: 0,
+            effect: InjectedFaultEffect::Fail,
+        });
         file.sync().unwrap_err();
         file.sync().unwrap();
-        disk.crash(seed);
-        bytes(&disk, "file")[0] == b'-'
+        disk.simulate_power_loss(seed);
+        read_file_bytes(&disk, "file")[0] == b'-'
     });
     assert!(lost);
 }
@@ -89,20 +93,24 @@ fn retrying_a_failed_sync_does_not_persist_data() {
 fn injected_faults_fire_on_schedule() {
     let disk = MemoryDisk::new();
     let file = durable_file(&disk, "file", 16_384);
-    disk.fail(InjectedFault { call: Some(Call::Write), after: 1, effect: Effect::Tear(3) });
+    disk.inject_fault(InjectedFault {
+        call: Some(DiskCallKind::Write),
+        after: 1,
+        effect: InjectedFaultEffect::Tear(3),
+    });
     file.write_at(b"x", 0).unwrap();
     file.write_at(&[b'y'; 16_384], 0).unwrap_err();
-    let torn = bytes(&disk, "file");
+    let torn = read_file_bytes(&disk, "file");
     assert!(torn.contains(&b'y') && !torn.iter().all(|byte| *byte == b'y'));
     file.write_at(b"x", 0).unwrap();
 
-    disk.fail(InjectedFault { call: None, after: 2, effect: Effect::Halt });
+    disk.inject_fault(InjectedFault { call: None, after: 2, effect: InjectedFaultEffect::Halt });
     file.sync().unwrap();
     file.write_at(b"x", 0).unwrap();
     file.sync().unwrap_err();
     file.write_at(b"x", 0).unwrap_err();
     assert!(disk.open(Path::new("file")).is_err());
-    disk.crash(0);
+    disk.simulate_power_loss(0);
     disk.open(Path::new("file")).unwrap().sync().unwrap();
 }
 
@@ -124,8 +132,8 @@ fn full_disk_rejects_growth_but_allows_overwrites() {
 fn flip_inverts_one_bit() {
     let disk = MemoryDisk::new();
     durable_file(&disk, "file", 3);
-    assert!(disk.flip(Path::new("file"), 1, 0));
-    assert_eq!(bytes(&disk, "file"), b"-,-");
-    assert!(!disk.flip(Path::new("file"), 3, 0));
-    assert!(!disk.flip(Path::new("none"), 0, 0));
+    assert!(disk.flip_bit(Path::new("file"), 1, 0));
+    assert_eq!(read_file_bytes(&disk, "file"), b"-,-");
+    assert!(!disk.flip_bit(Path::new("file"), 3, 0));
+    assert!(!disk.flip_bit(Path::new("none"), 0, 0));
 }

@@ -4,7 +4,7 @@
 use super::super::{Journal, JournalError, SealedSnapshot, locate_record};
 use super::EntriesQuery;
 use crate::segment::{
-    BLOCK_RECORDS, Segment, SegmentAccount, SegmentReader, narrow, timestamps_overlap, wide,
+    BLOCK_RECORDS, Segment, SegmentAccount, SegmentReader, timestamps_overlap, u32_to_usize, usize_to_u32,
 };
 use fen_book::{Balances, RecordNumber, Timestamp};
 use std::ops::Range;
@@ -15,7 +15,7 @@ pub(super) const PROBES_MAX: u32 = 8;
 
 /// Whether balances are tracked during iteration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Tracking {
+pub(super) enum BalanceTracking {
     Nothing,
     Balances,
 }
@@ -30,7 +30,7 @@ pub(super) struct WalkContext<'a> {
     pub(super) query: EntriesQuery,
     /// The half-open range of segments that may match the query.
     pub(super) segments: Range<u32>,
-    pub(super) tracking: Tracking,
+    pub(super) tracking: BalanceTracking,
 }
 
 /// Returns the segments that may contain the requested timestamps and record numbers.
@@ -39,11 +39,11 @@ fn segments_in_range(view: &SealedSnapshot, query: &EntriesQuery) -> Range<u32> 
     let newest = query.newest_chunk.map_or(0, |newest| newest.saturating_add(1));
     let last = RecordNumber::new(query.numbers.end.get().saturating_sub(1));
     let above = if query.numbers.is_empty() { 0 } else { segment_of(last).saturating_add(1) };
-    let mut end = newest.min(above).min(narrow(view.segments.len()));
+    let mut end = newest.min(above).min(usize_to_u32(view.segments.len()));
     let mut first = segment_of(query.numbers.start).min(end);
     let (min, max) = (query.filter.timestamp_min, query.filter.timestamp_max);
     for number in (first..end).rev() {
-        let Some(Ok(meta)) = view.segments.get(wide(number)) else { continue };
+        let Some(Ok(meta)) = view.segments.get(u32_to_usize(number)) else { continue };
         if !max.is_zero() && meta.zone.timestamps.min > max {
             end = number;
         } else if meta.zone.timestamps.max < min {
@@ -55,34 +55,37 @@ fn segments_in_range(view: &SealedSnapshot, query: &EntriesQuery) -> Range<u32> 
 }
 
 impl<'a> WalkContext<'a> {
-    pub(super) fn new(journal: &'a Journal, query: EntriesQuery, tracking: Tracking) -> Self {
-        let view = journal.view();
+    pub(super) fn new(journal: &'a Journal, query: EntriesQuery, tracking: BalanceTracking) -> Self {
+        let view = journal.sealed_snapshot();
         let segments = segments_in_range(&view, &query);
         Self { journal, view, query, segments, tracking }
     }
 
-    pub(super) fn probe(&self, number: u32) -> Result<Option<(SegmentReader, SegmentAccount)>, JournalError> {
-        let segment = self.journal.segment_in(&self.view, number)?;
-        let account = segment.opening_of(self.query.slot)?;
+    pub(super) fn probe_segment(
+        &self,
+        number: u32,
+    ) -> Result<Option<(SegmentReader, SegmentAccount)>, JournalError> {
+        let segment = self.journal.segment_in_snapshot(&self.view, number)?;
+        let account = segment.find_account(self.query.slot)?;
         Ok(account.map(|account| (SegmentReader::new(segment), account)))
     }
 
     /// Returns the starting point in the chain: the newest requested segment that contains the account or
     /// cannot be read.
     pub(super) fn chain_start(&self) -> Option<u32> {
-        let newest = self.query.newest_chunk?.min(narrow(self.view.segments.len()).checked_sub(1)?);
+        let newest = self.query.newest_chunk?.min(usize_to_u32(self.view.segments.len()).checked_sub(1)?);
         let last = self.segments.end.checked_sub(1)?;
         if last >= newest {
             return Some(newest);
         }
         let lowest = last.saturating_sub(PROBES_MAX);
-        let contains_account = |number: &u32| !matches!(self.probe(*number), Ok(None));
+        let contains_account = |number: &u32| !matches!(self.probe_segment(*number), Ok(None));
         if let Some(found) = (lowest..=last).rev().find(contains_account) {
             return Some(found);
         }
         let mut cursor = Some(newest);
         while let Some(number) = cursor.filter(|number| *number > last) {
-            cursor = match self.probe(number) {
+            cursor = match self.probe_segment(number) {
                 Ok(Some((_, account))) => account.previous,
                 // Anything missed here is newer than the requested range.
                 Ok(None) | Err(_) => number.checked_sub(1),
@@ -93,10 +96,14 @@ impl<'a> WalkContext<'a> {
 
     /// Follows the chain from a segment to the next one that contains the account. Returns the following
     /// segment number and the result, or `None` at the end of the chain.
-    pub(super) fn follow(&self, from: Option<u32>, first: u32) -> Option<(Option<u32>, SegmentHit)> {
+    pub(super) fn follow_segment_chain(
+        &self,
+        from: Option<u32>,
+        first: u32,
+    ) -> Option<(Option<u32>, SegmentHit)> {
         let mut cursor = from;
         while let Some(number) = cursor.filter(|number| *number >= first) {
-            match self.probe(number) {
+            match self.probe_segment(number) {
                 Ok(Some((reader, account))) => return Some((account.previous, Ok((reader, account)))),
                 Ok(None) => cursor = number.checked_sub(1),
                 Err(error) => return Some((number.checked_sub(1), Err(error))),
@@ -109,7 +116,7 @@ impl<'a> WalkContext<'a> {
     pub(super) fn collect_chain(&self, first: u32) -> Vec<Result<u32, JournalError>> {
         let mut numbers = Vec::new();
         let mut cursor = self.chain_start();
-        while let Some((next, found)) = self.follow(cursor, first) {
+        while let Some((next, found)) = self.follow_segment_chain(cursor, first) {
             numbers.push(found.map(|(reader, _)| reader.segment().number()));
             cursor = next;
         }
@@ -118,9 +125,9 @@ impl<'a> WalkContext<'a> {
 
     /// Returns whether a block must be read: it may match the query, or the running balances depend on it.
     pub(super) fn is_block_needed(&self, segment: &Segment, block: u8) -> bool {
-        let records = u64::from(narrow(BLOCK_RECORDS));
-        let first = segment.first().get() + u64::from(block) * records;
-        let needs_earlier_blocks = self.tracking == Tracking::Balances && !self.query.filter.reversed;
+        let records = u64::from(usize_to_u32(BLOCK_RECORDS));
+        let first = segment.first_record_number().get() + u64::from(block) * records;
+        let needs_earlier_blocks = self.tracking == BalanceTracking::Balances && !self.query.filter.reversed;
         let (from, min) = if needs_earlier_blocks {
             (RecordNumber::ZERO, Timestamp::ZERO)
         } else {
@@ -135,16 +142,16 @@ impl<'a> WalkContext<'a> {
 
     /// Returns the account's balances after a segment that contains it. These equal its balances before its
     /// next entry.
-    pub(super) fn closing_of(&self, number: u32) -> Option<Balances> {
-        let newest = self.query.newest_chunk?.min(narrow(self.view.segments.len()).checked_sub(1)?);
-        for next in (number + 1..=newest).take(wide(PROBES_MAX)) {
-            if let Some((_, account)) = self.probe(next).ok()? {
+    pub(super) fn closing_balances(&self, number: u32) -> Option<Balances> {
+        let newest = self.query.newest_chunk?.min(usize_to_u32(self.view.segments.len()).checked_sub(1)?);
+        for next in (number + 1..=newest).take(u32_to_usize(PROBES_MAX)) {
+            if let Some((_, account)) = self.probe_segment(next).ok()? {
                 return Some(account.opening);
             }
         }
         let (mut cursor, mut closing) = (Some(newest), self.query.closing);
         while let Some(next) = cursor.filter(|next| *next > number) {
-            cursor = match self.probe(next).ok()? {
+            cursor = match self.probe_segment(next).ok()? {
                 Some((_, account)) => {
                     closing = Some(account.opening);
                     account.previous

@@ -1,9 +1,9 @@
 //! Iterates over an account's entries in one segment, block by block.
 
-use super::super::balance::{post, side_of, undo};
+use super::super::balance::{account_side_in_row, apply_row, revert_row};
 use super::super::{FoundRecord, JournalError};
-use super::context::{Tracking, WalkContext};
-use crate::segment::{BLOCK_RECORDS, Block, SegmentAccount, SegmentReader, field, narrow};
+use super::context::{BalanceTracking, WalkContext};
+use crate::segment::{BLOCK_RECORDS, RecordBlock, SegmentAccount, SegmentReader, field, usize_to_u32};
 use fen_book::movement::AccountSide;
 use fen_book::{AccountFilter, Balances, RecordNumber, Transfer};
 use std::collections::VecDeque;
@@ -12,13 +12,13 @@ use std::collections::VecDeque;
 const READ_AHEAD_MAX: usize = 1_024;
 
 /// A transfer, with the account's balances after it if they are tracked.
-pub(super) struct Entry {
+pub(super) struct EntryWithBalances {
     pub(super) found: FoundRecord,
     pub(super) balances: Balances,
 }
 
 /// The iteration state for one segment.
-pub(super) struct Visit {
+pub(super) struct SegmentVisit {
     reader: SegmentReader,
     account: SegmentAccount,
     /// The remaining blocks. The next one is last.
@@ -26,10 +26,10 @@ pub(super) struct Visit {
     /// The running balances: before the next entry when oldest first, and after it when newest first.
     running: Balances,
     /// Entries that were read but not returned yet.
-    pub(super) ready: VecDeque<Result<Entry, JournalError>>,
+    pub(super) ready: VecDeque<Result<EntryWithBalances, JournalError>>,
 }
 
-impl Visit {
+impl SegmentVisit {
     /// Starts on a segment. When newest first, `carried_balances` holds the account's balances after the
     /// segment, if known, and is updated to its balances before it.
     pub(super) fn start_segment(
@@ -45,7 +45,7 @@ impl Visit {
         let mut ready = VecDeque::new();
         if !context.query.filter.reversed {
             blocks.reverse();
-        } else if context.tracking == Tracking::Balances {
+        } else if context.tracking == BalanceTracking::Balances {
             let next = blocks.last().map_or(0, |last| u16::from(*last) + 1);
             let (before, corrupt_block) = match carried_balances.replace(account.opening) {
                 Some(carried_balances) => (carried_balances, None),
@@ -73,9 +73,9 @@ impl Visit {
     /// Buffers the entries of the next block. Returns `false` after the last block.
     pub(super) fn read_next_block(&mut self, context: &WalkContext<'_>) -> bool {
         let Some(number) = self.blocks.pop() else { return false };
-        let first =
-            self.reader.segment().first().get() + u64::from(number) * u64::from(narrow(BLOCK_RECORDS));
-        let mut rows = match self.reader.rows_of(u32::from(number), self.account.reference) {
+        let first = self.reader.segment().first_record_number().get()
+            + u64::from(number) * u64::from(usize_to_u32(BLOCK_RECORDS));
+        let mut rows = match self.reader.load_account_rows(u32::from(number), self.account.reference) {
             Ok(rows) => rows,
             Err(error) => {
                 self.skip_block(context, number, error);
@@ -88,23 +88,23 @@ impl Visit {
         }
         for row in rows {
             let Ok(block) = self.reader.cached_block(u32::from(number)) else { continue };
-            let Some(side) = side_of(block, row, self.account.reference) else { continue };
-            let record_number = RecordNumber::new(first + u64::from(narrow(row)));
+            let Some(side) = account_side_in_row(block, row, self.account.reference) else { continue };
+            let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
             let is_selected = context.query.numbers.contains(&record_number)
                 && matches_filter(&context.query.filter, block, row, side);
             let mut balances = self.running;
-            if context.tracking == Tracking::Balances {
+            if context.tracking == BalanceTracking::Balances {
                 if is_reversed {
-                    undo(&mut self.running, block, row, side);
+                    revert_row(&mut self.running, block, row, side);
                 } else {
-                    post(&mut self.running, block, row, side);
+                    apply_row(&mut self.running, block, row, side);
                     balances = self.running;
                 }
             }
             if is_selected {
-                let record = self.reader.entry_in(u32::from(number), row, &self.account);
+                let record = self.reader.read_account_entry(u32::from(number), row, &self.account);
                 let found = record.map(|record| FoundRecord { number: record_number, record });
-                self.ready.push_back(found.map(|found| Entry { found, balances }));
+                self.ready.push_back(found.map(|found| EntryWithBalances { found, balances }));
             }
         }
         true
@@ -113,7 +113,7 @@ impl Visit {
     /// Skips an unreadable block. The balances beyond it are calculated from the other end of the segment.
     fn skip_block(&mut self, context: &WalkContext<'_>, number: u8, error: JournalError) {
         self.ready.push_back(Err(error));
-        if context.tracking == Tracking::Nothing {
+        if context.tracking == BalanceTracking::Nothing {
             return;
         }
         if context.query.filter.reversed {
@@ -141,12 +141,12 @@ fn balances_from_end(
     account: &SegmentAccount,
     end: u16,
 ) -> Option<Balances> {
-    let mut balances = context.closing_of(reader.segment().number())?;
+    let mut balances = context.closing_balances(reader.segment().number())?;
     for number in account.blocks.iter().rev().take_while(|number| u16::from(*number) >= end) {
-        let rows = reader.rows_of(u32::from(number), account.reference).ok()?;
+        let rows = reader.load_account_rows(u32::from(number), account.reference).ok()?;
         let block = reader.cached_block(u32::from(number)).ok()?;
         for row in rows.into_iter().rev() {
-            undo(&mut balances, block, row, side_of(block, row, account.reference)?);
+            revert_row(&mut balances, block, row, account_side_in_row(block, row, account.reference)?);
         }
     }
     Some(balances)
@@ -165,7 +165,9 @@ pub(super) fn balances_before(
 ) -> (Balances, CorruptBlock) {
     let mut balances = account.opening;
     for number in account.blocks.iter().take_while(|number| u16::from(*number) < end) {
-        if let Err(error) = post_all(&mut balances, reader, number, account.reference, BLOCK_RECORDS) {
+        if let Err(error) =
+            apply_leading_rows(&mut balances, reader, number, account.reference, BLOCK_RECORDS)
+        {
             return (balances, Some((number, error)));
         }
     }
@@ -173,25 +175,25 @@ pub(super) fn balances_before(
 }
 
 /// Applies an account's entries in the first rows of a block.
-pub(super) fn post_all(
+pub(super) fn apply_leading_rows(
     balances: &mut Balances,
     reader: &mut SegmentReader,
     number: u8,
     reference: u32,
     first_rows: usize,
 ) -> Result<(), JournalError> {
-    let rows = reader.rows_of(u32::from(number), reference)?;
+    let rows = reader.load_account_rows(u32::from(number), reference)?;
     let block = reader.cached_block(u32::from(number))?;
     for row in rows.into_iter().take_while(|row| *row < first_rows) {
-        if let Some(side) = side_of(block, row, reference) {
-            post(balances, block, row, side);
+        if let Some(side) = account_side_in_row(block, row, reference) {
+            apply_row(balances, block, row, side);
         }
     }
     Ok(())
 }
 
 /// Returns whether a row is a transfer that matches the filter.
-fn matches_filter(filter: &AccountFilter, block: &Block, row: usize, side: AccountSide) -> bool {
+fn matches_filter(filter: &AccountFilter, block: &RecordBlock, row: usize, side: AccountSide) -> bool {
     let is_side_selected = match side {
         AccountSide::Debit => filter.debits,
         AccountSide::Credit => filter.credits,
@@ -209,6 +211,6 @@ fn matches_filter(filter: &AccountFilter, block: &Block, row: usize, side: Accou
 }
 
 /// Returns whether a row is a transfer rather than a marker.
-pub(in super::super) fn is_transfer(block: &Block, row: usize) -> bool {
+pub(in super::super) fn is_transfer(block: &RecordBlock, row: usize) -> bool {
     Transfer { flags: block.flags(row), ..Transfer::default() }.is_transfer()
 }

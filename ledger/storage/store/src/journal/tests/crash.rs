@@ -1,7 +1,7 @@
 //! Injects a fault into each disk call in turn while the journal seals, archives and merges.
 
 use super::*;
-use crate::disk::{Effect, InjectedFault};
+use crate::disk::{InjectedFault, InjectedFaultEffect};
 
 /// The event that follows the injected fault.
 #[derive(PartialEq, Eq, Debug)]
@@ -12,8 +12,8 @@ enum AfterFault {
 }
 
 /// Copies the files to a new disk and makes them durable.
-fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
-    let (copy, directory) = (MemoryDisk::new(), Path::new(DIRECTORY));
+fn copy_to_new_disk(disk: &MemoryDisk) -> MemoryDisk {
+    let (copy, directory) = (MemoryDisk::new(), Path::new(JOURNAL_DIRECTORY));
     copy.create_dir(directory).unwrap();
     for name in disk.list(directory).unwrap() {
         let path = directory.join(name);
@@ -34,33 +34,33 @@ fn fail_each_disk_call(
     operation: impl Fn(&Journal) -> Result<(), JournalError>,
     check: impl Fn(&MemoryDisk, &Journal, bool),
 ) {
-    let healthy_disk = copy_of(disk);
+    let healthy_disk = copy_to_new_disk(disk);
     let journal = open(&healthy_disk);
-    let before = healthy_disk.calls();
+    let before = healthy_disk.call_count();
     operation(&journal).unwrap();
-    for after in 0..healthy_disk.calls() - before {
+    for after in 0..healthy_disk.call_count() - before {
         for (effect, next) in [
-            (Effect::Halt, AfterFault::Kill),
-            (Effect::Halt, AfterFault::CutPower),
-            (Effect::Fail, AfterFault::Continue),
-            (Effect::Tear(after), AfterFault::CutPower),
+            (InjectedFaultEffect::Halt, AfterFault::Kill),
+            (InjectedFaultEffect::Halt, AfterFault::CutPower),
+            (InjectedFaultEffect::Fail, AfterFault::Continue),
+            (InjectedFaultEffect::Tear(after), AfterFault::CutPower),
         ] {
             println!("call {after}: {effect:?}, then {next:?}");
-            let disk = copy_of(disk);
+            let disk = copy_to_new_disk(disk);
             let mut journal = open(&disk);
-            disk.fail(InjectedFault { call: None, after, effect });
+            disk.inject_fault(InjectedFault { call: None, after, effect });
             let succeeded = operation(&journal).is_ok();
             match next {
                 AfterFault::Continue => {}
-                AfterFault::Kill => disk.kill(),
-                AfterFault::CutPower => disk.crash(after),
+                AfterFault::Kill => disk.simulate_process_kill(),
+                AfterFault::CutPower => disk.simulate_power_loss(after),
             }
             if next != AfterFault::Continue {
                 journal = open(&disk);
             }
             check(&disk, &journal, succeeded);
             operation(&journal).unwrap();
-            disk.crash(after + 1);
+            disk.simulate_power_loss(after + 1);
             check(&disk, &open(&disk), true);
         }
     }
@@ -68,8 +68,8 @@ fn fail_each_disk_call(
 
 /// Returns chunks in which few records have an id, so that the index is small.
 fn sparse_chunks(count: usize) -> Vec<(Chunk, Vec<AccountId>)> {
-    let mut bank = Bank::new(3, 2, Ids::Random, 0);
-    let mut chunks: Vec<_> = (0..count).map(|_| bank.chunk()).collect();
+    let mut bank = TestChunkGenerator::new(3, 2, TransferIdOrder::Random, 0);
+    let mut chunks: Vec<_> = (0..count).map(|_| bank.generate_chunk()).collect();
     for (chunk, _) in &mut chunks {
         for (position, record) in chunk.records.iter_mut().enumerate() {
             if position % 1_000 != 3 {
@@ -86,7 +86,7 @@ fn sealing_loses_nothing() {
     let chunks = sparse_chunks(2);
     let seal = |journal: &Journal, (chunk, ids): &(Chunk, Vec<AccountId>)| journal.seal(chunk, ids);
     seal(&open(&disk), &chunks[0]).unwrap();
-    let hash = SegmentHash::of(&encode(&chunks[1].0, &chunks[1].1));
+    let hash = SegmentHash::compute(&encode(&chunks[1].0, &chunks[1].1));
     let operation = |journal: &Journal| seal(journal, &chunks[1]).map(|sealed| assert_eq!(sealed, hash));
     fail_each_disk_call(&disk, operation, |_, journal, succeeded| {
         check_after_crash(journal, &chunks, if succeeded { 2 } else { 1 });
@@ -95,7 +95,7 @@ fn sealing_loses_nothing() {
 
 #[test]
 fn moving_to_the_archive_loses_nothing() {
-    let world = fixture(2, 20, Ids::Sequential);
+    let world = build_fixture(2, 20, TransferIdOrder::Sequential);
     let archive = |journal: &Journal| journal.archive_segment(0, Timestamp::MAX).map(drop);
     fail_each_disk_call(&world.disk, archive, |disk, journal, succeeded| {
         check_after_crash(journal, &world.chunks, 2);
@@ -104,8 +104,8 @@ fn moving_to_the_archive_loses_nothing() {
             journal.archive_segment(0, Timestamp::MAX).unwrap();
             assert_eq!(journal.archive_segment(0, Timestamp::MAX).unwrap(), ArchiveOutcome::AlreadyArchived);
             let names = |directory: &Path| disk.list(directory).unwrap();
-            assert_eq!(names(&Path::new(DIRECTORY).join("archive")), [segment_file_name(journal, 0)]);
-            assert!(!names(Path::new(DIRECTORY)).contains(&segment_file_name(journal, 0)));
+            assert_eq!(names(&Path::new(JOURNAL_DIRECTORY).join("archive")), [segment_file_name(journal, 0)]);
+            assert!(!names(Path::new(JOURNAL_DIRECTORY)).contains(&segment_file_name(journal, 0)));
         }
     });
 }

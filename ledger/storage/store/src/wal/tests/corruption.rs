@@ -9,20 +9,20 @@ fn written_log(settled: bool) -> (MemoryDisk, Vec<String>) {
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 0..30, 3).unwrap();
     if settled {
-        opened.wal.settle().unwrap();
+        opened.wal.commit_and_settle().unwrap();
     }
-    disk.crash(0);
-    let names = disk.list(Path::new(DIRECTORY)).unwrap();
+    disk.simulate_power_loss(0);
+    let names = disk.list(Path::new(WAL_DIRECTORY)).unwrap();
     let names = names.into_iter().filter(|name| name.contains(".wal")).collect();
     (disk, names)
 }
 
 fn path(name: &str) -> std::path::PathBuf {
-    Path::new(DIRECTORY).join(name)
+    Path::new(WAL_DIRECTORY).join(name)
 }
 
 /// Returns the entire content of a file.
-fn content(disk: &MemoryDisk, name: &str) -> Vec<u8> {
+fn read_file_bytes(disk: &MemoryDisk, name: &str) -> Vec<u8> {
     let file = disk.open(&path(name)).unwrap();
     let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
     file.read_at(&mut bytes, 0).unwrap();
@@ -35,13 +35,15 @@ fn content(disk: &MemoryDisk, name: &str) -> Vec<u8> {
 fn bit_flips_never_change_recovered_entries() {
     let (disk, names) = written_log(true);
     for name in &names {
-        let bytes = content(&disk, name);
+        let bytes = read_file_bytes(&disk, name);
         let mut detected = 0;
         for offset in (0..bytes.len() as u64).step_by(61) {
             let bit = u8::try_from(offset % 8).unwrap();
-            assert!(disk.flip(&path(name), offset, bit));
+            assert!(disk.flip_bit(&path(name), offset, bit));
             match open(&disk) {
-                Ok(opened) => assert_eq!(frames_only(&opened), expect(0..30), "{name} byte {offset}"),
+                Ok(opened) => {
+                    assert_eq!(frames_only(&opened), expected_frames(0..30), "{name} byte {offset}")
+                }
                 Err(WalError::Corrupt { file, .. }) => {
                     assert_eq!(&file, name);
                     detected += 1;
@@ -67,12 +69,16 @@ fn corrupt_unsettled_batch_is_truncated_and_reported() {
     let (disk, _) = written_log(false);
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 30..31, 1).unwrap();
-    let position = opened.wal.append(&entry(31, b"the last word")).unwrap();
+    let position = opened.wal.append(&sample_entry(31, b"the last word")).unwrap();
     opened.wal.commit().unwrap();
-    disk.crash(0);
-    assert!(disk.flip(&path(&segment::name_of(position.segment)), u64::from(position.offset) + 64, 1));
+    disk.simulate_power_loss(0);
+    assert!(disk.flip_bit(
+        &path(&segment::segment_file_name(position.segment)),
+        u64::from(position.offset) + 64,
+        1
+    ));
     let opened = open(&disk).unwrap();
-    assert_eq!(frames_only(&opened), expect(0..31));
+    assert_eq!(frames_only(&opened), expected_frames(0..31));
     assert_eq!(opened.recovery.torn.unwrap().offset, position.offset);
 }
 
@@ -84,13 +90,13 @@ fn misplaced_batch_is_corruption() {
     let body = [7; 100];
     let mut offsets = Vec::new();
     for index in 0..4 {
-        offsets.push(u64::from(opened.wal.append(&entry(index, &body)).unwrap().offset));
+        offsets.push(u64::from(opened.wal.append(&sample_entry(index, &body)).unwrap().offset));
         opened.wal.commit().unwrap();
     }
-    opened.wal.settle().unwrap();
-    disk.crash(0);
+    opened.wal.commit_and_settle().unwrap();
+    disk.simulate_power_loss(0);
     let name = "00000000000000000001.wal";
-    let bytes = content(&disk, name);
+    let bytes = read_file_bytes(&disk, name);
     for (lost, &to) in offsets.iter().enumerate() {
         for &from in offsets.iter().filter(|from| **from != to) {
             let from = usize::try_from(from).unwrap();
@@ -100,7 +106,7 @@ fn misplaced_batch_is_corruption() {
             restore(&disk, name, &bytes);
         }
     }
-    assert_eq!(open(&disk).unwrap().indexes(), [0, 1, 2, 3]);
+    assert_eq!(open(&disk).unwrap().entry_indexes(), [0, 1, 2, 3]);
 }
 
 /// Mixes two logs with the same identity, as after a partial restore from backup. Each segment is valid on
@@ -111,18 +117,18 @@ fn segment_from_a_divergent_log_is_corruption() {
         let disk = MemoryDisk::new();
         let mut opened = open(&disk).unwrap();
         for (length, index) in bodies.iter().zip(0..) {
-            opened.wal.append(&entry(index, &vec![1; *length])).unwrap();
+            opened.wal.append(&sample_entry(index, &vec![1; *length])).unwrap();
             opened.wal.commit().unwrap();
         }
-        assert_eq!(opened.wal.segment(), SegmentNumber::new(2));
-        disk.crash(0);
+        assert_eq!(opened.wal.current_segment(), SegmentNumber::new(2));
+        disk.simulate_power_loss(0);
         disk
     };
     let (block, two_blocks) = (4096 - 64, 8192 - 64);
     let seven = log(&[block; 8]);
     let four = log(&[two_blocks, two_blocks, two_blocks, block, block]);
     let second = "00000000000000000002.wal";
-    restore(&seven, second, &content(&four, second));
+    restore(&seven, second, &read_file_bytes(&four, second));
     let text = open(&seven).err().unwrap().to_string();
     assert!(
         text.starts_with(&format!("{second} is corrupt at byte 0: the segment does not continue")),
@@ -142,7 +148,7 @@ fn missing_segment_is_reported() {
 #[test]
 fn truncated_segment_is_corruption() {
     let (disk, names) = written_log(true);
-    let bytes = content(&disk, &names[0]);
+    let bytes = read_file_bytes(&disk, &names[0]);
     disk.remove(&path(&names[0])).unwrap();
     for length in [0, 10, 4096, 5000, 20_000] {
         let file = disk.create(&path(&names[0])).unwrap();
@@ -156,7 +162,7 @@ fn truncated_segment_is_corruption() {
 #[test]
 fn foreign_log_is_rejected() {
     let (disk, _) = written_log(true);
-    let other = WalOptions { identity: 100, ..small() };
+    let other = WalOptions { identity: 100, ..small_segment_options() };
     let error = open_from(&|| Arc::new(disk.clone()), &other, 1).err().unwrap();
     assert!(matches!(error, WalError::Foreign { found: 99, expected: 100, .. }), "{error}");
 }
@@ -170,32 +176,33 @@ fn reading_one_entry_verifies_it() {
     let name = "00000000000000000001.wal";
     for (offset, part) in [(0, "header"), (70, "body")] {
         let flip_offset = u64::from(positions[2].offset) + offset;
-        assert!(disk.flip(&path(name), flip_offset, 3));
+        assert!(disk.flip_bit(&path(name), flip_offset, 3));
         let text = reader.read(positions[2]).err().unwrap().to_string();
         assert!(text.contains(&format!("{name} is corrupt at byte {}", positions[2].offset)), "{text}");
         assert!(text.contains(part), "{text}");
-        assert!(disk.flip(&path(name), flip_offset, 3));
+        assert!(disk.flip_bit(&path(name), flip_offset, 3));
     }
-    assert_eq!(reader.read(positions[2]).unwrap().body(), body_of(2));
-    let wrong = Position { length: positions[2].length + 1, ..positions[2] };
+    assert_eq!(reader.read(positions[2]).unwrap().body(), sample_body(2));
+    let wrong = FramePosition { length: positions[2].length + 1, ..positions[2] };
     assert!(reader.read(wrong).is_err());
-    let beyond = Position { offset: 1 << 29, ..positions[2] };
+    let beyond = FramePosition { offset: 1 << 29, ..positions[2] };
     assert!(matches!(reader.read(beyond), Err(WalError::Disk { .. })));
 }
 
 /// Returns the offset of the last non-empty block. In a settled log, this is the marker that proves the last
 /// batch complete.
 fn content_end(disk: &MemoryDisk, name: &str) -> usize {
-    let bytes = content(disk, name);
+    let bytes = read_file_bytes(disk, name);
     let last = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     last - last % 4096
 }
 
 /// Returns whether all entries were recovered. The last batch may be missing only if the corruption destroyed
 /// it together with its marker, because no log can distinguish that from a power failure during that commit.
-fn is_complete_except_last_batch(opened: &Opened, is_marker_intact: bool) -> bool {
+fn is_complete_except_last_batch(opened: &OpenedWal, is_marker_intact: bool) -> bool {
     let seen = frames_only(opened);
-    seen == expect(0..30) || (!is_marker_intact && (27..30).any(|end| seen == expect(0..end)))
+    seen == expected_frames(0..30)
+        || (!is_marker_intact && (27..30).any(|end| seen == expected_frames(0..end)))
 }
 
 proptest! {
@@ -223,7 +230,7 @@ proptest! {
     fn misdirected_frames_are_rejected(from in 0..480_usize, to in 0..480_usize, blocks in 1..64_usize) {
         let (disk, names) = written_log(true);
         let name = names.last().unwrap();
-        let bytes = content(&disk, name);
+        let bytes = read_file_bytes(&disk, name);
         let chunk = &bytes[from * 64..(from * 64 + blocks * 64).min(bytes.len())];
         let marker_offset = content_end(&disk, name);
         disk.open(&path(name)).unwrap().write_at(chunk, to as u64 * 64).unwrap();

@@ -1,25 +1,25 @@
 //! Injects a disk failure, torn write, full disk or power loss at every disk call in turn.
 
 use super::*;
-use crate::disk::{Call, Effect, InjectedFault};
+use crate::disk::{DiskCallKind, InjectedFault, InjectedFaultEffect};
 
 /// The number of entries that a run acknowledged before it stopped, and the most that it submitted.
 #[derive(Default)]
-struct Run {
+struct WriteProgress {
     committed: u64,
     submitted: u64,
 }
 
 /// Runs one session of the log: appends entries in commits of varying size, and occasionally releases all but
 /// the newest segments. Returns at the first error.
-fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, WalError> {
+fn run_session(disk: &MemoryDisk, run: &mut WriteProgress, entries: u64) -> Result<u64, WalError> {
     let mut opened = open(disk)?;
-    let first = opened.indexes().first().copied();
-    let next = opened.indexes().last().map_or(run.committed, |index| index + 1);
+    let first = opened.entry_indexes().first().copied();
+    let next = opened.entry_indexes().last().map_or(run.committed, |index| index + 1);
     if let Some(first) = first {
         assert_eq!(
             frames_only(&opened),
-            expect(first..next),
+            expected_frames(first..next),
             "recovered entries must be intact, ordered and contiguous"
         );
     }
@@ -33,19 +33,19 @@ fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, Wa
     run.submitted = run.submitted.max(next);
     for index in next..next + entries {
         run.submitted = index + 1;
-        opened.wal.append(&entry(index, &body_of(index)))?;
+        opened.wal.append(&sample_entry(index, &sample_body(index)))?;
         if index % 3 == 2 || index % 7 == 0 {
             opened.wal.commit()?;
             run.committed = index + 1;
         }
         if index % 10 == 9 {
-            opened.wal.settle()?;
+            opened.wal.commit_and_settle()?;
             run.committed = index + 1;
         }
         if index % 25 == 24 {
             // Released segments may or may not still exist. The last segment always has content.
-            let segment = opened.wal.segment();
-            opened.wal.release(SegmentNumber::new(segment.get() - 1))?;
+            let segment = opened.wal.current_segment();
+            opened.wal.release_segments(SegmentNumber::new(segment.get() - 1))?;
         }
     }
     Ok(next)
@@ -54,8 +54,8 @@ fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, Wa
 /// Returns the number of disk calls in a complete session.
 fn calls_per_session() -> u64 {
     let disk = MemoryDisk::new();
-    run_session(&disk, &mut Run::default(), 40).unwrap();
-    disk.calls()
+    run_session(&disk, &mut WriteProgress::default(), 40).unwrap();
+    disk.call_count()
 }
 
 #[test]
@@ -63,20 +63,20 @@ fn survives_power_failure_at_every_call() {
     for after in 0..calls_per_session() {
         for seed in 0..6 {
             let disk = MemoryDisk::new();
-            let mut run = Run::default();
-            disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
+            let mut run = WriteProgress::default();
+            disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
             assert!(run_session(&disk, &mut run, 40).is_err());
             // Crash again, sometimes during recovery, and then run to completion.
             for attempt in 0..3 {
-                disk.crash(seed * 31 + attempt);
-                disk.fail(InjectedFault {
+                disk.simulate_power_loss(seed * 31 + attempt);
+                disk.inject_fault(InjectedFault {
                     call: None,
                     after: (after * 7 + seed * 5 + attempt) % 23,
-                    effect: Effect::Halt,
+                    effect: InjectedFaultEffect::Halt,
                 });
                 let _ = run_session(&disk, &mut run, 9);
             }
-            disk.crash(seed);
+            disk.simulate_power_loss(seed);
             run_session(&disk, &mut run, 20)
                 .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
         }
@@ -87,13 +87,13 @@ fn survives_power_failure_at_every_call() {
 fn survives_process_kill_at_every_call() {
     for after in 0..calls_per_session() {
         let disk = MemoryDisk::new();
-        let mut run = Run::default();
-        disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
+        let mut run = WriteProgress::default();
+        disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
         assert!(run_session(&disk, &mut run, 40).is_err());
-        disk.kill();
+        disk.simulate_process_kill();
         run_session(&disk, &mut run, 5).unwrap();
         // Anything that recovery has read once is durable from then on.
-        disk.crash(after);
+        disk.simulate_power_loss(after);
         run_session(&disk, &mut run, 5).unwrap();
     }
 }
@@ -104,19 +104,23 @@ fn survives_process_kill_at_every_call() {
 fn data_from_a_failed_sync_is_rewritten() {
     for after in 0..calls_per_session() {
         let disk = MemoryDisk::new();
-        let mut run = Run::default();
-        disk.fail(InjectedFault { call: Some(Call::Sync), after, effect: Effect::Fail });
+        let mut run = WriteProgress::default();
+        disk.inject_fault(InjectedFault {
+            call: Some(DiskCallKind::Sync),
+            after,
+            effect: InjectedFaultEffect::Fail,
+        });
         let _ = run_session(&disk, &mut run, 40);
-        disk.kill();
+        disk.simulate_process_kill();
         run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}: {error}"));
-        disk.crash(after);
+        disk.simulate_power_loss(after);
         run_session(&disk, &mut run, 5)
             .unwrap_or_else(|error| panic!("sync {after}, then power failure: {error}"));
     }
 }
 
 /// Creates a log in one session, then recovers and extends it in a second.
-fn run_two_sessions(disk: &MemoryDisk, run: &mut Run) -> Result<u64, WalError> {
+fn run_two_sessions(disk: &MemoryDisk, run: &mut WriteProgress) -> Result<u64, WalError> {
     run_session(disk, run, 40)?;
     run_session(disk, run, 10)
 }
@@ -124,14 +128,14 @@ fn run_two_sessions(disk: &MemoryDisk, run: &mut Run) -> Result<u64, WalError> {
 #[test]
 fn survives_failure_of_every_call() {
     let disk = MemoryDisk::new();
-    run_two_sessions(&disk, &mut Run::default()).unwrap();
-    for after in 0..disk.calls() {
-        for effect in [Effect::Fail, Effect::Tear(after)] {
+    run_two_sessions(&disk, &mut WriteProgress::default()).unwrap();
+    for after in 0..disk.call_count() {
+        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after)] {
             let disk = MemoryDisk::new();
-            let mut run = Run::default();
-            disk.fail(InjectedFault { call: None, after, effect });
+            let mut run = WriteProgress::default();
+            disk.inject_fault(InjectedFault { call: None, after, effect });
             let _ = run_two_sessions(&disk, &mut run);
-            disk.crash(after + 1);
+            disk.simulate_power_loss(after + 1);
             run_session(&disk, &mut run, 10).unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
         }
     }
@@ -139,22 +143,22 @@ fn survives_failure_of_every_call() {
 
 #[test]
 fn failed_commit_poisons_the_log() {
-    for call in [Call::Write, Call::Sync] {
+    for call in [DiskCallKind::Write, DiskCallKind::Sync] {
         let disk = MemoryDisk::new();
         let mut opened = open(&disk).unwrap();
         write(&mut opened.wal, 0..3, 1).unwrap();
-        opened.wal.append(&entry(3, b"lost")).unwrap();
-        disk.fail(InjectedFault { call: Some(call), after: 0, effect: Effect::Fail });
+        opened.wal.append(&sample_entry(3, b"lost")).unwrap();
+        disk.inject_fault(InjectedFault { call: Some(call), after: 0, effect: InjectedFaultEffect::Fail });
         assert!(matches!(opened.wal.commit(), Err(WalError::Disk { .. })));
         let poisoned = |result: Result<(), WalError>| {
             let error = result.unwrap_err();
             assert!(error.to_string().contains("the log stopped after an error (writing"), "{error}");
         };
         poisoned(opened.wal.commit());
-        poisoned(opened.wal.settle());
-        poisoned(opened.wal.append(&entry(4, b"")).map(|_| ()));
-        poisoned(opened.wal.append_control(&Control::Forget { group: GROUP }).map(|_| ()));
-        poisoned(opened.wal.release(SegmentNumber::FIRST));
+        poisoned(opened.wal.commit_and_settle());
+        poisoned(opened.wal.append(&sample_entry(4, b"")).map(|_| ()));
+        poisoned(opened.wal.append_control(&WalControl::Forget { group: TEST_GROUP }).map(|_| ()));
+        poisoned(opened.wal.release_segments(SegmentNumber::FIRST));
     }
 }
 
@@ -162,22 +166,25 @@ fn failed_commit_poisons_the_log() {
 fn full_disk_blocks_writes_until_space_is_freed() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
-    disk.set_capacity(Some(3 * small().segment_bytes));
+    disk.set_capacity(Some(3 * small_segment_options().segment_bytes));
     let mut index = 0;
     let error = loop {
-        match opened.wal.append(&entry(index, &body_of(index))) {
+        match opened.wal.append(&sample_entry(index, &sample_body(index))) {
             Ok(_) => opened.wal.commit().unwrap(),
             Err(error) => break error,
         }
         index += 1;
     };
     assert!(matches!(error, WalError::Full { .. }), "{error}");
-    assert!(matches!(opened.wal.append(&entry(index, &body_of(index))), Err(WalError::Full { .. })));
-    let segment = opened.wal.segment();
-    opened.wal.release(segment).unwrap();
+    assert!(matches!(
+        opened.wal.append(&sample_entry(index, &sample_body(index))),
+        Err(WalError::Full { .. })
+    ));
+    let segment = opened.wal.current_segment();
+    opened.wal.release_segments(segment).unwrap();
     write(&mut opened.wal, index..index + 10, 2).unwrap();
-    disk.crash(3);
+    disk.simulate_power_loss(3);
     let opened = open(&disk).unwrap();
-    let first = opened.indexes()[0];
-    assert_eq!(frames_only(&opened), expect(first..index + 10));
+    let first = opened.entry_indexes()[0];
+    assert_eq!(frames_only(&opened), expected_frames(first..index + 10));
 }

@@ -24,8 +24,8 @@ impl Book {
     pub(in crate::apply::microfinance) fn update_link(&mut self, link: SecurityLink) {
         if !self.is_local(link.party) {
             // A party that a split has separated from the borrower has a hold, but has had no request.
-            let is_new =
-                link.role != PartyRole::Member && self.microfinance.remote.state(&link).request.sequence == 0;
+            let is_new = link.role != PartyRole::Member
+                && self.microfinance.remote.link_state(&link).request.sequence == 0;
             self.send_request(link, is_new);
         }
     }
@@ -72,7 +72,7 @@ impl Book {
             state.called -= requested;
             // The borrower may have paid since the call. The next request then refunds the surplus.
             let loan = received.is_positive().then(|| self.secured_loan_summary(link.loan_id)).flatten();
-            let loan = loan.filter(|loan| loan.link(link.party, link.role) == link);
+            let loan = loan.filter(|loan| loan.security_link(link.party, link.role) == link);
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {
                 // If the loan rejects the payment, it is refunded in the same way.

@@ -34,7 +34,8 @@ impl Book {
                 self.funds_inquiries((account, *loan_id), &[*guarantor], PartyRole::Guarantor)
             }
             Action::CallGroup { loan_id, .. } => {
-                let members = self.microfinance.members_of(self.microfinance.secured.get(loan_id)?.group?);
+                let members =
+                    self.microfinance.group_members_of(self.microfinance.secured.get(loan_id)?.group?);
                 self.funds_inquiries((account, *loan_id), members, PartyRole::Member)
             }
             Action::SecureByGroup { loan_id } => self.arrears_inquiries((account, *loan_id)),
@@ -60,7 +61,7 @@ impl Book {
     ) -> SecurityInquiries {
         let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let amount = Money::from_amount(amount).filter(|amount| amount.is_positive())?;
-        let link = loan.link(party, role);
+        let link = loan.security_link(party, role);
         self.link_amounts(&link).is_none().then(|| vec![(party, Payload::Inquiry(link, amount))])
     }
 
@@ -73,21 +74,21 @@ impl Book {
     ) -> SecurityInquiries {
         let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.overdue.is_positive())?;
         let inquiry = |party: &AccountId| {
-            (*party, Payload::Request(loan.link(*party, role), SecurityLinkRequest::default()))
+            (*party, Payload::Request(loan.security_link(*party, role), SecurityLinkRequest::default()))
         };
         Some(parties.iter().map(inquiry).collect())
     }
 
     fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> SecurityInquiries {
         let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
-        let leader = self.microfinance.leader_of(loan.account_id)?;
+        let leader = self.microfinance.group_leader_of(loan.account_id)?;
         let group = self.microfinance.groups.get(&leader).filter(|group| !group.loans.contains(&loan.id))?;
         Some(group.members.iter().map(|member| (*member, Payload::ArrearsInquiry(leader))).collect())
     }
 
     fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> SecurityInquiries {
         let ledger = self.accounts.get(self.eligible_account(leader).ok()?).ledger;
-        let previous = self.microfinance.members_of(leader).get(1..).unwrap_or_default();
+        let previous = self.microfinance.group_members_of(leader).get(1..).unwrap_or_default();
         let leavers: Vec<&AccountId> = previous.iter().filter(|member| !others.contains(member)).collect();
         let has_leavers = !leavers.is_empty();
         let inquiry = |member: &AccountId| {

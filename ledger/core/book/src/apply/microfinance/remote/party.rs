@@ -57,9 +57,10 @@ impl Book {
             PartyRole::Guarantor => self.local_callable_amount(link.party, link.loan_id, held),
             PartyRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
             PartyRole::Member => {
-                let leader = self.microfinance.leader_of(link.party);
-                let is_liable = leader
-                    .is_some_and(|leader| self.microfinance.members_of(leader).contains(&link.borrower));
+                let leader = self.microfinance.group_leader_of(link.party);
+                let is_liable = leader.is_some_and(|leader| {
+                    self.microfinance.group_members_of(leader).contains(&link.borrower)
+                });
                 let slot = self.party_account(link).filter(|_| is_liable);
                 let funds = slot.map_or(Money::ZERO, |slot| self.free_funds(slot, Money::ZERO));
                 funds.min(Money::from_minor(MONEY_MAX))
