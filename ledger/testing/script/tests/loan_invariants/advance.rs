@@ -1,7 +1,7 @@
 //! The interest that advance payments save in an early settlement, calculated day by day from a loan's events.
 
 use super::scenario::Observation;
-use fen_book::loan::contract::InterestOn;
+use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::event::{Event, EventKind};
 use fen_book::loan::money::Money;
 use fen_book::loan::row::{Row, RowKind};
@@ -19,13 +19,15 @@ pub(crate) fn rate_changes(state: &Observation) -> Vec<(&Event, Percent)> {
     rates
 }
 
-/// Returns the principal that was paid by the end of a day, beyond what was due by then.
+/// Returns the principal that bears no interest on a day because it was paid, beyond what was due by then.
 fn paid_ahead(state: &Observation, day: Day) -> Money {
     let is_credit = |id| {
         let mut events = state.loan.events.iter().filter(|event| event.id == id);
         events.any(|event| matches!(event.kind, EventKind::Chargeback { .. } | EventKind::Refund { .. }))
     };
-    let effects = state.view.effects.iter().filter(|(_, effect)| effect.on <= day);
+    let is_payment_day_charged = state.loan.contract.settlement_day == SettlementDay::BearsInterest;
+    let counts = |on: Day| on < day || (on == day && !is_payment_day_charged);
+    let effects = state.view.effects.iter().filter(|(_, effect)| counts(effect.on));
     let paid = effects
         .map(|(id, effect)| if is_credit(*id) { -effect.parts.principal } else { effect.parts.principal });
     let due = state.view.rows.iter().filter(|row| row.due_on <= day).map(Row::principal_scheduled);
