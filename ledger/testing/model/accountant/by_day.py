@@ -13,10 +13,10 @@ from datetime import date
 from fractions import Fraction
 from typing import Any
 
-from books import Books, Wrong
 from deposit_model import DAY
 from lending import YEAR
 from portfolio import CASH, CODES, YUAN, published_terms
+from session import Mismatch, Session
 
 ACCOUNT, LOAN = 7 << 64, 5
 
@@ -60,82 +60,84 @@ class ByDay:
         self.rate = Fraction(rng.randrange(300, 800), 100)
         self.drawn, self.paid, self.cost = 0, 0, Fraction(0)
         self.subsidy = Fraction(0)
-        self.story: list[str] = []
+        self.trace: list[str] = []
 
-    def does(self, books: Books, op: str, **fields: Any) -> None:
+    def post(self, session: Session, op: str, **fields: Any) -> None:
         """Sends a loan event dated today."""
-        self.story.append(f"{self.day} {op} {fields}")
-        books.must(op, id=1000 + len(self.story), loan_id=LOAN, effective_on=str(self.day), **fields)
+        self.trace.append(f"{self.day} {op} {fields}")
+        session.submit_ok(op, id=1000 + len(self.trace), loan_id=LOAN, effective_on=str(self.day), **fields)
 
-    def draw(self, books: Books, **stated: str) -> None:
+    def draw(self, session: Session, **stated: str) -> None:
         """Disburses a draw."""
         amount = int(self.terms.get("amount_min", 100_000)) * self.rng.randrange(100, 900) // 100
-        self.does(books, "disburse", product_id=self.terms["id"], account_id=ACCOUNT, amount=str(amount), **stated)
+        self.post(session, "disburse", product_id=self.terms["id"], account_id=ACCOUNT, amount=str(amount), **stated)
         self.drawn += amount
 
-    def pay(self, books: Books, op: str, amount: int) -> None:
+    def pay(self, session: Session, op: str, amount: int) -> None:
         """Repays an amount."""
         if amount > 0:
-            self.does(books, op, amount=str(amount))
+            self.post(session, op, amount=str(amount))
             self.paid += amount
 
-    def next_action(self, books: Books, loan: dict[str, Any]) -> None:
+    def next_action(self, session: Session, loan: dict[str, Any]) -> None:
         """Usually pays what is due, on time or late, and occasionally makes another change."""
         rng, rows = self.rng, loan["instalments"]
         due = sum(sum(map(int, row["outstanding"].values())) for row in rows if row["due_on"] <= str(self.day))
         is_running = str(self.day) < due_days(loan)[-1]
         if due and rng.random() < (0.6 if any(row["due_on"] == str(self.day) for row in rows) else 0.05):
-            self.pay(books, "repay", rng.choice([due, due, due // 2]))
+            self.pay(session, "repay", rng.choice([due, due, due // 2]))
         elif rng.random() < 0.003:
-            self.pay(books, "prepay", int(loan["payoff"]))
+            self.pay(session, "prepay", int(loan["payoff"]))
         elif is_running and self.terms["prepayment"] != "full_settlement_only" and rng.random() < 0.04:
-            self.change(books, loan)
+            self.change(session, loan)
 
-    def change(self, books: Books, loan: dict[str, Any]) -> None:
+    def change(self, session: Session, loan: dict[str, Any]) -> None:
         """Makes an unscheduled change. Loans with scheduled interest get no advance payments, which would not affect it."""
-        rng, follows = self.rng, self.terms["interest_on"] == "balance"
-        way = rng.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
-        if way == "rate":
+        rng, is_on_balance = self.rng, self.terms["interest_on"] == "balance"
+        kind = rng.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
+        if kind == "rate":
             self.rate = Fraction(rng.randrange(300, 800), 100)
-            self.does(books, "reschedule", rate=f"{float(self.rate):.2f}")
-        elif way == "draw" and sum(" disburse " in line for line in self.story) < self.terms["draws_max"]:
-            self.draw(books)
-        elif way == "move":
+            self.post(session, "reschedule", rate=f"{float(self.rate):.2f}")
+        elif kind == "draw" and sum(" disburse " in line for line in self.trace) < self.terms["draws_max"]:
+            self.draw(session)
+        elif kind == "move":
             due_on = next(due_on for due_on in due_days(loan) if due_on > str(self.day))
             later = date.fromisoformat(due_on) + rng.randrange(1, 10) * DAY
-            self.does(books, "reschedule", **{"from": due_on, "to": str(later)})
-        elif way == "spread":
-            self.does(books, "reschedule", first_due_on=str(self.day + rng.randrange(5, 40) * DAY), periods=rng.randrange(1, 5))
-        elif (way == "repay" and follows) or (way == "prepay" and (follows or self.terms["prepayment"] != "keep_instalments")):
-            self.pay(books, way, rng.randrange(int(loan["payoff"]) // rng.choice([2, 2, 2, 500]) + 1))
+            self.post(session, "reschedule", **{"from": due_on, "to": str(later)})
+        elif kind == "spread":
+            self.post(session, "reschedule", first_due_on=str(self.day + rng.randrange(5, 40) * DAY), periods=rng.randrange(1, 5))
+        elif (kind == "repay" and is_on_balance) or (
+            kind == "prepay" and (is_on_balance or self.terms["prepayment"] != "keep_instalments")
+        ):
+            self.pay(session, kind, rng.randrange(int(loan["payoff"]) // rng.choice([2, 2, 2, 500]) + 1))
 
-    def cost_of_today(self, loan: dict[str, Any]) -> tuple[Fraction, Fraction]:
+    def daily_interest(self, loan: dict[str, Any]) -> tuple[Fraction, Fraction]:
         """Accrues today's interest on principal that is not yet due, and on principal that is overdue at day-end."""
         rows, today = loan["instalments"], str(self.day)
         overdue = sum(int(row["outstanding"]["principal"]) for row in rows if row["due_on"] <= today)
         multiple = Fraction(self.terms["penalty_multiple"])
         if self.terms["interest_on"] == "balance" and today < due_days(loan)[-1]:
             multiple = max(multiple, Fraction(1))
-        a_day = self.rate / 100 / YEAR[self.terms["day_count"]]
-        return (int(loan["balances"]["principal"]) - overdue) * a_day, overdue * multiple * a_day
+        daily_rate = self.rate / 100 / YEAR[self.terms["day_count"]]
+        return (int(loan["balances"]["principal"]) - overdue) * daily_rate, overdue * multiple * daily_rate
 
-    def accrue(self, in_time: Fraction, late: Fraction) -> None:
+    def accrue(self, regular: Fraction, late: Fraction) -> None:
         """Adds one day's interest on principal that is not due yet and on overdue principal."""
-        self.cost += in_time + late
+        self.cost += regular + late
 
-    def compare(self, books: Books, loan: dict[str, Any]) -> None:
+    def compare(self, session: Session, loan: dict[str, Any]) -> None:
         """Compares the loan with the model at the start of the business date."""
-        sums = books.sums(YUAN)
-        earned = sum(sums.get(CODES[name], 0) for name in ("interest income", "penalty income", "suspense"))
-        today = self.cost_of_today(loan)[0] if self.terms.get("settlement_day_bears_interest") else 0
+        totals = session.totals(YUAN)
+        earned = sum(totals.get(CODES[name], 0) for name in ("interest income", "penalty income", "suspense"))
+        today = self.daily_interest(loan)[0] if self.terms.get("settlement_day_bears_interest") else 0
         found = {"owed": self.paid + self.subsidy + int(loan["payoff"]) - self.drawn - today}
         # A long-overdue loan does not accrue interest.
         if loan["days_past_due"] < 89:
             found["earned"] = Fraction(earned)
-        for name, figure in found.items():
-            if abs(figure - self.cost) > len(self.story) + len(loan["instalments"]):
-                wrong = f"{self.day}: {float(figure):.2f} {name}, the accrued cost is {float(self.cost):.2f}"
-                raise Wrong(f"{wrong}; {self.story}, {self.terms}")
+        for name, amount in found.items():
+            if abs(amount - self.cost) > len(self.trace) + len(loan["instalments"]):
+                mismatch = f"{self.day}: {float(amount):.2f} {name}, the accrued cost is {float(self.cost):.2f}"
+                raise Mismatch(f"{mismatch}; {self.trace}, {self.terms}")
 
     def is_open(self, loan: dict[str, Any]) -> bool:
         """Returns whether the borrower still owes the bank anything."""
@@ -143,31 +145,31 @@ class ByDay:
 
     def run(self) -> None:
         """Runs until the loan is settled or long overdue."""
-        books = Books(self.fen)
+        session = Session(self.fen)
 
-        def told() -> dict[str, Any]:
-            loan: dict[str, Any] = books.ask("lookup_loans", ids=[str(LOAN)])[0]
+        def lookup_loan() -> dict[str, Any]:
+            loan: dict[str, Any] = session.execute("lookup_loans", ids=[str(LOAN)])[0]
             return loan
 
         try:
-            books.must("put_product", **self.terms)
+            session.submit_ok("put_product", **self.terms)
             accounts = [{"id": CASH, "ledger": YUAN, "code": 1001}, {"id": ACCOUNT, "ledger": YUAN, "code": 2001}]
-            books.must("create_accounts", events=accounts)
-            self.draw(books, annual_rate=f"{float(self.rate):.2f}")
-            loan = told()
+            session.submit_ok("create_accounts", events=accounts)
+            self.draw(session, annual_rate=f"{float(self.rate):.2f}")
+            loan = lookup_loan()
             end = min(date.fromisoformat(due_days(loan)[-1]) + 50 * DAY, self.day + 300 * DAY)
             while self.day < end and self.is_open(loan):
                 before = loan
-                self.next_action(books, loan)
-                loan = told()
-                in_time, late = self.cost_of_today(loan)
+                self.next_action(session, loan)
+                loan = lookup_loan()
+                regular, late = self.daily_interest(loan)
                 if self.terms.get("settlement_day_bears_interest"):
-                    in_time = max(in_time, self.cost_of_today(before)[0])
-                self.accrue(in_time, late)
-                books.ends_day(self.day)
+                    regular = max(regular, self.daily_interest(before)[0])
+                self.accrue(regular, late)
+                session.close_day(self.day)
                 self.day += DAY
-                loan = told()
-                self.compare(books, loan)
-            books.must_be_the_same_in_leaps(YUAN)
+                loan = lookup_loan()
+                self.compare(session, loan)
+            session.check_batched_day_ends(YUAN)
         finally:
-            books.close()
+            session.close()

@@ -55,12 +55,12 @@ def day_share(day: date, rule: str) -> Fraction:
     """Returns the year fraction of one day. With 30-day months, a 31st counts as the 30th."""
     if rule.startswith("30"):
 
-        def figure(on: date) -> int:
+        def ordinal(on: date) -> int:
             return 360 * on.year + 30 * on.month + min(on.day, 30)
 
-        return Fraction(figure(day + DAY) - figure(day), int(rule.rsplit("/", 1)[1]))
-    over = {"act/365": 365, "act/360": 360, "act/364": 364, "act/act": 366 if calendar.isleap(day.year) else 365}[rule]
-    return Fraction(1, over)
+        return Fraction(ordinal(day + DAY) - ordinal(day), int(rule.rsplit("/", 1)[1]))
+    days_per_year = {"act/365": 365, "act/360": 360, "act/364": 364, "act/act": 366 if calendar.isleap(day.year) else 365}[rule]
+    return Fraction(1, days_per_year)
 
 
 def whole_months(first: date, end: date) -> Fraction:
@@ -87,8 +87,8 @@ def parts(amount: Fraction, rates: dict[str, Any], rule: str | None) -> list[Fra
         return [amount]
     bounds = [Fraction(minor(tier.get("above", "0"))) for tier in tiers]
     if rule == "whole_balance":
-        reached = max((place for place, above in enumerate(bounds) if amount > above), default=None)
-        return [amount if place == reached else Fraction(0) for place in range(len(bounds))]
+        reached = max((index for index, above in enumerate(bounds) if amount > above), default=None)
+        return [amount if index == reached else Fraction(0) for index in range(len(bounds))]
     uppers = [*bounds[1:], amount]
     return [max(Fraction(0), min(amount, upper) - above) for above, upper in zip(bounds, uppers, strict=True)]
 
@@ -99,7 +99,7 @@ def rate_of(rates: dict[str, Any], tier: int) -> Fraction:
     return Fraction(tiers[min(tier, len(tiers) - 1)].get("annual_rate", "0")) / 100
 
 
-def bears(amount: Fraction, rates: dict[str, Any], rule: str | None) -> Fraction:
+def annual_interest(amount: Fraction, rates: dict[str, Any], rule: str | None) -> Fraction:
     """Returns the annual interest on an amount, at one rate or by tiers."""
     return sum((part * rate_of(rates, tier) for tier, part in enumerate(parts(amount, rates, rule))), Fraction(0))
 
@@ -146,7 +146,7 @@ class Deposit:
     """The reserved amount, which other payments cannot use."""
     value_days: defaultdict[date, ValueDay] = field(default_factory=lambda: defaultdict(ValueDay))
     """The movements from which the non-earning posted interest is derived."""
-    taken_back: list[tuple[date, date, int]] = field(default_factory=list)
+    reversals: list[tuple[date, date, int]] = field(default_factory=list)
     """Reversed payments, with the days of the payment and its reversal. From the later day on, neither uses up interest."""
     lines: list[Line] = field(default_factory=list)
     """The days of the current period."""
@@ -172,23 +172,23 @@ class Deposit:
     charged_overdrawn: int = 0
     movements: list[tuple[date, int]] = field(default_factory=list)
     """All movements except interest, by value date."""
-    good_later: list[tuple[date, date, int]] = field(default_factory=list)
+    forward_valued: list[tuple[date, date, int]] = field(default_factory=list)
     """Credits with a value date after their booking date."""
     is_closed: bool = False
-    has_waited: bool = False
+    was_deferred: bool = False
     """Whether a period's charges could not be paid when they were due."""
 
-    def has_room(self, amount: int) -> bool:
+    def can_pay(self, amount: int) -> bool:
         """Returns whether the account can pay this amount."""
         return self.balance + self.limit - self.reserved >= amount
 
-    def pays(self, amount: int, day: date) -> None:
+    def pay(self, amount: int, day: date) -> None:
         """Makes a payment to a third party."""
-        self.moves(-amount, day)
+        self.move(-amount, day)
         month = (day.year, day.month)
         self.payments[month] = self.payments.get(month, 0) + 1
 
-    def moves(self, amount: int, day: date) -> None:
+    def move(self, amount: int, day: date) -> None:
         """Records a movement with its value date. A negative amount is a withdrawal."""
         self.balance += amount
         self.value_days[day].moved += amount
@@ -197,48 +197,48 @@ class Deposit:
         """Returns the part of the balance that is non-earning posted interest. A day's net withdrawal uses up such interest
         from earlier days first.
         """
-        moved = {day: known.moved for day, known in self.value_days.items() if day <= until}
-        for paid, back, amount in self.taken_back:
-            if max(paid, back) <= until:
+        moved = {day: value_day.moved for day, value_day in self.value_days.items() if day <= until}
+        for paid, reversed_on, amount in self.reversals:
+            if max(paid, reversed_on) <= until:
                 moved[paid] = moved.get(paid, 0) - amount
-                moved[back] = moved.get(back, 0) + amount
-        there = 0
+                moved[reversed_on] = moved.get(reversed_on, 0) + amount
+        remaining = 0
         for day in sorted(moved):
-            there -= min(max(0, there), max(0, -moved[day]))
-            there += self.value_days[day].paid if day in self.value_days else 0
-        return there
+            remaining -= min(max(0, remaining), max(0, -moved[day]))
+            remaining += self.value_days[day].paid if day in self.value_days else 0
+        return remaining
 
-    def counts_from(self, amount: int, booked: date, day: date) -> None:
+    def set_value_date(self, amount: int, booked: date, day: date) -> None:
         """Changes the value date of today's movement to another day of this period, or to a future day."""
         idle = [self.idle(line.day) for line in self.lines]
         self.value_days[booked].moved -= amount
         self.value_days[day].moved += amount
         if day > booked:
-            self.good_later.append((booked, day, amount))
+            self.forward_valued.append((booked, day, amount))
             return
-        earned, cost = self.accrues_by_lines(self.lines)
+        earned, cost = self.accruals_for(self.lines)
         for line, before in zip(self.lines, idle, strict=True):
             line.balance += amount if line.day >= day else 0
             line.idle += self.idle(line.day) - before
-        more = self.accrues_by_lines(self.lines)
+        more = self.accruals_for(self.lines)
         self.accrued, self.accrued_cost = self.accrued + more[0] - earned, self.accrued_cost + more[1] - cost
 
-    def joins(self, lines: list[Line], amount: int) -> tuple[Fraction, Fraction]:
+    def add_to_balances(self, lines: list[Line], amount: int) -> tuple[Fraction, Fraction]:
         """Adds an amount to the closing balances of past days, and returns the change in their accrued interest."""
-        earned, cost = self.accrues_by_lines(lines)
+        earned, cost = self.accruals_for(lines)
         for line in lines:
             line.balance += amount
-        more = self.accrues_by_lines(lines)
+        more = self.accruals_for(lines)
         return more[0] - earned, more[1] - cost
 
-    def earns_since_its_period(self, amount: int) -> None:
+    def compound_from_period_end(self, amount: int) -> None:
         """Compounding interest earns from the end of its period, even if it could only be posted later."""
         for period in self.due:
             period.before += amount
-            more = self.joins(period.lines, amount)
+            more = self.add_to_balances(period.lines, amount)
             period.accrued, period.accrued_cost = period.accrued + more[0], period.accrued_cost + more[1]
         self.before += amount
-        more = self.joins(self.lines, amount)
+        more = self.add_to_balances(self.lines, amount)
         self.accrued, self.accrued_cost = self.accrued + more[0], self.accrued_cost + more[1]
 
     def rates_on(self, day: date) -> dict[str, Any]:
@@ -254,11 +254,11 @@ class Deposit:
 
     def earning(self, line: Line) -> int:
         """Returns the part of a day's balance that can earn interest."""
-        return max(0, line.balance - line.idle - self.not_good_yet(line))
+        return max(0, line.balance - line.idle - self.uncleared(line))
 
-    def not_good_yet(self, line: Line) -> int:
+    def uncleared(self, line: Line) -> int:
         """Returns the amount that is booked by a day but has a later value date."""
-        return sum(amount for booked, good, amount in self.good_later if booked <= line.day < good)
+        return sum(amount for booked, cleared, amount in self.forward_valued if booked <= line.day < cleared)
 
     def in_whole_units(self, amount: Fraction) -> Fraction:
         """Rounds a balance down, for products on which only whole units or their multiples earn."""
@@ -268,50 +268,50 @@ class Deposit:
         unit = 100 if whole is True else minor(whole)
         return Fraction(amount // unit * unit)
 
-    def suffices(self, amount: Fraction, by: str) -> bool:
+    def meets_minimum(self, amount: Fraction, by: str) -> bool:
         """Returns whether a balance meets the minimum of this kind."""
         minimum = self.terms.get("minimum")
         return minimum is None or minimum["by"] != by or amount >= minor(minimum["amount"])
 
     def earned(self, period: Period) -> Fraction:
         """Returns the interest of a period under the product's balance method."""
-        way, lines = self.terms.get("balance", "end_of_day"), period.lines
+        method, lines = self.terms.get("balance", "end_of_day"), period.lines
         if not lines:
             return Fraction(0)
-        if way == "lowest_from_10th":
+        if method == "lowest_from_10th":
             return self.by_months(lines)
-        if way == "half_months":
+        if method == "half_months":
             return self.by_half_months(lines, period.before)
         average = Fraction(sum(self.earning(line) for line in lines), len(lines))
-        if not self.suffices(average, "average"):
+        if not self.meets_minimum(average, "average"):
             return Fraction(0)
-        return self.by_days(lines, average if way == "average" else None)
+        return self.by_days(lines, average if method == "average" else None)
 
     def by_days(self, lines: list[Line], average: Fraction | None) -> Fraction:
         """Returns the interest on each day's closing balance or, if specified, on the average. Interest that compounds before
         posting earns its tier's rate, but does not count towards tiers or minimums.
         """
         earned = [Fraction(0)] * 4
-        joined = earned
+        compounded = earned
         last, each = lines[-1].day, self.terms.get("rounding", {})
         for line in lines:
             base = Fraction(self.earning(line)) if average is None else average
-            is_enough, base = base > 0 and self.suffices(base, "day"), self.in_whole_units(base)
+            is_enough, base = base > 0 and self.meets_minimum(base, "day"), self.in_whole_units(base)
             if is_enough:
                 rates = self.rates_on(last if self.terms.get("change_rule") == "rate_of_posting_day" else line.day)
                 share = day_share(line.day, self.terms["day_count"])
                 split = parts(base, rates, self.terms.get("tier_rule"))
                 if self.terms.get("tier_rule") == "whole_balance" and any(split):
-                    split = [part + sum(joined) if part else part for part in split]
+                    split = [part + sum(compounded) if part else part for part in split]
                 elif any(split):
-                    split = [part + old for part, old in zip_longest(split, joined, fillvalue=Fraction(0))]
+                    split = [part + old for part, old in zip_longest(split, compounded, fillvalue=Fraction(0))]
                 day = [part * rate_of(rates, tier) * share for tier, part in enumerate(split)]
                 if isinstance(each, dict) and each.get("each") == "day":
-                    fine = Fraction(each.get("to", "0.01")) * 100
-                    day = [rounded(sum(day, Fraction(0)) / fine, each["mode"]) * fine]
+                    unit = Fraction(each.get("to", "0.01")) * 100
+                    day = [rounded(sum(day, Fraction(0)) / unit, each["mode"]) * unit]
                 earned = [old + new for old, new in zip_longest(earned, day, fillvalue=Fraction(0))]
             if self.compounds_after(line.day):
-                joined = earned
+                compounded = earned
         return sum(earned, Fraction(0))
 
     def compounds_after(self, day: date) -> bool:
@@ -331,60 +331,60 @@ class Deposit:
         for last in [line for line in lines if line.day.day == month_end(line.day)]:
             month = [line for line in lines if line.day.replace(day=1) == last.day.replace(day=1)]
             lowest = min(self.earning(line) for line in month if line.day.day >= 10) if month[0].day.day <= 10 else 0
-            total += self.of_days(lowest, last.day.replace(day=1), last.day)
+            total += self.interest_for_days(lowest, last.day.replace(day=1), last.day)
         return total
 
     def by_half_months(self, lines: list[Line], before: int) -> Fraction:
         """Returns the interest on each half month's opening balance less its withdrawals, ignoring deposits on other days."""
-        total, eve, went = Fraction(0), before, 0
+        total, opening, withdrawn = Fraction(0), before, 0
         for line in lines:
-            stood = line.balance - line.idle - self.not_good_yet(line)
-            went += max(0, before - stood)
-            before = stood
+            closing = line.balance - line.idle - self.uncleared(line)
+            withdrawn += max(0, before - closing)
+            before = closing
             if line.day.day in (15, month_end(line.day)):
                 begins = line.day.replace(day=1 if line.day.day == 15 else 16)
                 if lines[0].day <= begins:
-                    total += self.of_days(max(0, eve - went), begins, line.day)
-                eve, went = stood, 0
+                    total += self.interest_for_days(max(0, opening - withdrawn), begins, line.day)
+                opening, withdrawn = closing, 0
         return total
 
-    def of_days(self, amount: int, first: date, last: date) -> Fraction:
+    def interest_for_days(self, amount: int, first: date, last: date) -> Fraction:
         """Returns the interest on a fixed amount over some days, regardless of their closing balances."""
         base, total = Fraction(amount), Fraction(0)
-        if base <= 0 or not self.suffices(base, "day"):
+        if base <= 0 or not self.meets_minimum(base, "day"):
             return total
         while first <= last:
             rates, share = self.rates_on(first), day_share(first, self.terms["day_count"])
-            total += bears(self.in_whole_units(base), rates, self.terms.get("tier_rule")) * share
+            total += annual_interest(self.in_whole_units(base), rates, self.terms.get("tier_rule")) * share
             first += DAY
         return total
 
     def owed(self, lines: list[Line]) -> Fraction:
         """Returns the overdraft interest of a period."""
-        overdraft, total, joined = self.terms.get("overdraft"), Fraction(0), Fraction(0)
+        overdraft, total, compounded = self.terms.get("overdraft"), Fraction(0), Fraction(0)
         if overdraft is None:
             return total
         free = minor(overdraft.get("free", "0"))
         for line in lines:
-            missing = joined - line.balance + self.not_good_yet(line)
+            missing = compounded - line.balance + self.uncleared(line)
             if missing > free:
                 costs = missing if overdraft.get("charged") == "all_beyond_free" else missing - free
                 total += costs * Fraction(overdraft["annual_rate"]) / 100 * day_share(line.day, self.terms["day_count"])
             if self.compounds_after(line.day):
-                joined = total
+                compounded = total
         return total
 
-    def accrues_by_lines(self, lines: list[Line]) -> tuple[Fraction, Fraction]:
+    def accruals_for(self, lines: list[Line]) -> tuple[Fraction, Fraction]:
         """Returns the simple interest that some days add to the bank's interest payable and receivable."""
-        earned = sum((self.of_days(self.earning(line), line.day, line.day) for line in lines), Fraction(0))
+        earned = sum((self.interest_for_days(self.earning(line), line.day, line.day) for line in lines), Fraction(0))
         return earned, sum((self.owed([line]) for line in lines), Fraction(0))
 
     def accrue(self) -> None:
-        """Returns the same accruals for the day that ends."""
-        earned, cost = self.accrues_by_lines(self.lines[-1:])
+        """Accrues the interest payable and receivable for the day that ends."""
+        earned, cost = self.accruals_for(self.lines[-1:])
         self.accrued, self.accrued_cost = self.accrued + earned, self.accrued_cost + cost
 
-    def ends_day(self, day: date) -> None:
+    def close_day(self, day: date) -> None:
         """Closes a day: posts what is due, accrues the day's interest, and ends its period if necessary."""
         if self.is_closed:
             return
@@ -405,7 +405,7 @@ class Deposit:
         self.charged, self.months = self.charged | months, self.months - months
         self.accrued, self.accrued_cost = Fraction(0), Fraction(0)
         if self.lines:
-            self.before = self.lines[-1].balance - self.lines[-1].idle - self.not_good_yet(self.lines[-1])
+            self.before = self.lines[-1].balance - self.lines[-1].idle - self.uncleared(self.lines[-1])
         self.lines = []
 
     def charge(self, period: Period) -> int:
@@ -415,7 +415,7 @@ class Deposit:
             return 0
         free = minor(self.terms.get("overdraft", {}).get("free", "0"))
         for line in period.lines:
-            if self.not_good_yet(line) - line.balance > free:
+            if self.uncleared(line) - line.balance > free:
                 month = (line.day.year, line.day.month)
                 self.overdrawn_days[month] = self.overdrawn_days.get(month, 0) + 1
         each, most = minor(charges.get("overdraft_day", "0")), charges.get("overdraft_month_max")
@@ -430,13 +430,13 @@ class Deposit:
         paid, self.charged_payments = beyond - self.charged_payments, beyond
         return minor(charges.get("payment", "0")) * paid
 
-    def closes(self, day: date) -> None:
+    def close(self, day: date) -> None:
         """Closes the deposit: posts the interest earned through yesterday, and charges for that day's month."""
         self.end_period()
         self.book(day)
         self.is_closed = True
 
-    def accrues(self) -> tuple[Fraction, Fraction]:
+    def unposted_accruals(self) -> tuple[Fraction, Fraction]:
         """Returns the unposted interest payable and receivable."""
         earned = sum((period.accrued for period in self.due), self.accrued)
         return earned, sum((period.accrued_cost for period in self.due), self.accrued_cost)
@@ -451,25 +451,25 @@ class Deposit:
             taxes = self.terms.get("withholding", [])
             taxes = taxes if isinstance(taxes, list) else [taxes]
             tax = sum(rounded(interest * Fraction(one["percent"]) / 100, one.get("rounding", mode)) for one in taxes)
-            if cost and not self.has_room(cost + tax - interest):
-                self.has_waited = True
+            if cost and not self.can_pay(cost + tax - interest):
+                self.was_deferred = True
                 return
             self.due.pop(0)
             self.balance += interest - tax - cost
             is_next_day = self.terms["posting"].get("booked") == "next_day"
             net = interest - tax - cost if self.terms.get("compounding") == "none" else 0
             self.value_days[day].paid += net
-            self.earns_since_its_period(interest - tax - cost - net)
+            self.compound_from_period_end(interest - tax - cost - net)
             self.interest, self.cost, self.tax = self.interest + interest, self.cost + cost, self.tax + tax
             may_overdraw = self.terms.get("charges", {}).get("may_overdraw", "overdraft" in self.terms)
-            room = self.balance + self.limit if may_overdraw else self.balance
-            taken = min(self.charge(period) + self.charge_payments(), max(0, room - self.reserved))
+            available = self.balance + self.limit if may_overdraw else self.balance
+            taken = min(self.charge(period) + self.charge_payments(), max(0, available - self.reserved))
             # Charges that are taken on the last day of a period count from the next one.
             charged = day if is_next_day else day + DAY
             self.movements.append((charged, -taken))
             self.charges += taken
-            self.moves(-taken, charged)
+            self.move(-taken, charged)
             # Interest that covers an overdraft by value date is used up.
-            good = self.balance + (0 if is_next_day else taken) - self.not_good_yet(Line(day, self.balance, 0))
-            there = self.idle(day)
-            self.value_days[day].paid += min(max(0, there), max(0, good)) - there
+            cleared = self.balance + (0 if is_next_day else taken) - self.uncleared(Line(day, self.balance, 0))
+            remaining = self.idle(day)
+            self.value_days[day].paid += min(max(0, remaining), max(0, cleared)) - remaining

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 import tomllib
-from books import Books, Wrong, same
 from deposit_model import DAY, Deposit, minor, rounded
+from session import Mismatch, Session, assert_equal
 
 CASH = 1
 EURO = 978
@@ -99,7 +99,7 @@ class Action:
     payer: int
     payee: int
     amount: int
-    counts: int = 0
+    value_offset_days: int = 0
     """The offset of the value date in days; negative if it is earlier."""
 
 
@@ -123,7 +123,7 @@ class EndReservation:
 
 
 @dataclass
-class TakeBack:
+class Reversal:
     """The reversal of a payment from this month or the previous one."""
 
     chance: float
@@ -152,7 +152,7 @@ class NewRate:
     rate: str
 
 
-Anything = Action | Reserve | EndReservation | TakeBack | Close | Reopen | NewRate
+AnyAction = Action | Reserve | EndReservation | Reversal | Close | Reopen | NewRate
 
 
 def account_id(number: int) -> int:
@@ -160,15 +160,15 @@ def account_id(number: int) -> int:
     return (number // 2 << 64) + number
 
 
-class Life:
+class DepositScenario:
     """The scenario of a bank with several customers, over some months."""
 
     def __init__(self, fen: str, seed: int) -> None:
         rng = self.rng = random.Random(seed)
         self.first = date(rng.choice([2026, 2027, 2028]), rng.randrange(1, 13), rng.randrange(1, 29))
         self.days = rng.randrange(40, 430)
-        self.products = {200 + place: random_terms(rng) for place in range(2)}
-        self.limits = {1000 + place: rng.choice([0, 0, 50000, 300000]) for place in range(4)}
+        self.products = {200 + index: random_terms(rng) for index in range(2)}
+        self.limits = {1000 + index: rng.choice([0, 0, 50000, 300000]) for index in range(4)}
         self.deposits: dict[int, Deposit] = {}
         self.product_of: dict[int, int] = {}
         self.former: list[tuple[int, Deposit]] = []
@@ -182,49 +182,49 @@ class Life:
         self.paid: list[tuple[date, int, Action]] = []
         """The customers' payments, with their dates and ids."""
 
-    def open(self, books: Books) -> None:
+    def open(self, session: Session) -> None:
         """Creates the bank's accounts, its products and its customers."""
-        books.must("create_accounts", events=[{"id": CASH, "ledger": EURO, "code": 1001}])
+        session.submit_ok("create_accounts", events=[{"id": CASH, "ledger": EURO, "code": 1001}])
         for product, terms in self.products.items():
-            books.must("put_deposit_product", id=product, ledger=EURO, **terms)
-        for place, (account, limit) in enumerate(self.limits.items()):
+            session.submit_ok("put_deposit_product", id=product, ledger=EURO, **terms)
+        for index, (account, limit) in enumerate(self.limits.items()):
             flags = ["debits_must_not_exceed_credits"]
             event = {"id": account_id(account), "ledger": EURO, "code": 2001, "flags": flags, "limit": str(limit)}
-            books.must("create_accounts", events=[event])
-            product = 200 + place % 2
-            books.must("open_deposit", account_id=account_id(account), product_id=product, effective_on=str(self.first))
+            session.submit_ok("create_accounts", events=[event])
+            product = 200 + index % 2
+            session.submit_ok("open_deposit", account_id=account_id(account), product_id=product, effective_on=str(self.first))
             self.product_of[account] = product
             self.deposits[account] = Deposit(self.products[product], self.first, limit=limit)
         if self.sweep is not None:
             bounds = {"ceiling": str(self.sweep[0]), "floor": str(self.sweep[1])}
-            books.must("set_sweep", account_id=account_id(1000), to=account_id(1001), **bounds)
+            session.submit_ok("set_sweep", account_id=account_id(1000), to=account_id(1001), **bounds)
 
-    def sweeps(self, day: date) -> None:
+    def run_sweep(self, day: date) -> None:
         """Sweeps the excess over the ceiling to savings, and refills up to the floor as far as savings allow."""
         current, savings = self.deposits[1000], self.deposits[1001]
         if self.sweep is None or current.is_closed or savings.is_closed:
             return
         ceiling, floor = self.sweep
         above, missing = max(0, current.balance - ceiling), max(0, min(savings.balance, floor - current.balance))
-        current.moves(missing - above, day)
-        savings.moves(above - missing, day)
+        current.move(missing - above, day)
+        savings.move(above - missing, day)
         current.movements.append((day, missing - above))
         savings.movements.append((day, above - missing))
 
-    def plan(self) -> list[list[Anything]]:
+    def plan(self) -> list[list[AnyAction]]:
         """Plans each day's actions. Most days have none."""
-        days: list[list[Anything]] = []
+        days: list[list[AnyAction]] = []
         for day in range(self.days):
             busy = day == 0 or self.rng.random() < 0.15
             days.append([self.next_action() for _ in range(self.rng.randrange(1, 6) if busy else 0)])
         if self.rng.random() < 0.5:
             day, account = self.rng.randrange(2, self.days), self.rng.choice(sorted(self.limits))
             days[day].append(Close(account))
-            again = day + self.rng.choice([0, 3, 40])
-            if self.sweep is None and again < self.days:
-                days[again].append(Reopen(account))
+            reopened = day + self.rng.choice([0, 3, 40])
+            if self.sweep is None and reopened < self.days:
+                days[reopened].append(Reopen(account))
         for _ in range(self.rng.randrange(4)):
-            days[self.rng.randrange(1, self.days)].append(TakeBack(self.rng.random()))
+            days[self.rng.randrange(1, self.days)].append(Reversal(self.rng.random()))
         for _ in range(self.rng.randrange(4) if self.sweep is None else 0):
             payer, other = self.rng.sample(sorted(self.limits), 2)
             reserve = Reserve(payer, self.rng.choice([CASH, other]), self.rng.randrange(1, 300_000))
@@ -242,27 +242,27 @@ class Life:
         """Returns a random deposit, withdrawal or transfer."""
         one, other = self.rng.sample(sorted(self.limits), 2)
         payer, payee = self.rng.choice([(CASH, one), (CASH, one), (one, CASH), (one, other)])
-        counts = self.rng.choice([0, 0, 0, 1, 3, -1, -4]) if payer == CASH else 0
-        return Action(payer, payee, self.rng.choice([1, 4999, 250000, self.rng.randrange(1, 9_000_000)]), counts)
+        value_offset_days = self.rng.choice([0, 0, 0, 1, 3, -1, -4]) if payer == CASH else 0
+        return Action(payer, payee, self.rng.choice([1, 4999, 250000, self.rng.randrange(1, 9_000_000)]), value_offset_days)
 
-    def send(self, books: Books, action: Action | Close | Reopen | NewRate, day: date) -> str:
+    def send(self, session: Session, action: Action | Close | Reopen | NewRate, day: date) -> str:
         """Sends an action to the ledger and returns its status."""
         if isinstance(action, Close):
-            return books.does("close_deposit", account_id=account_id(action.account))
+            return session.submit("close_deposit", account_id=account_id(action.account))
         if isinstance(action, Reopen):
             product = 201 - action.account % 2
-            return books.does("open_deposit", account_id=account_id(action.account), product_id=product)
+            return session.submit("open_deposit", account_id=account_id(action.account), product_id=product)
         if isinstance(action, NewRate):
             terms = self.products[action.product]
             changes = [{"on": str(day), "annual_rate": action.rate}]
-            return books.does("put_deposit_product", id=action.product, ledger=EURO, **{**terms, "changes": changes})
-        status = self.create(books, action)
-        if action.counts and status == "created":
-            value = {"transfer_id": self.transfer, "value_on": str(day + action.counts * DAY)}
-            return books.does("value_transfer", account_id=account_id(action.payee), **value)
+            return session.submit("put_deposit_product", id=action.product, ledger=EURO, **{**terms, "changes": changes})
+        status = self.create(session, action)
+        if action.value_offset_days and status == "created":
+            value = {"transfer_id": self.transfer, "value_on": str(day + action.value_offset_days * DAY)}
+            return session.submit("value_transfer", account_id=account_id(action.payee), **value)
         return status
 
-    def create(self, books: Books, action: Action | Reserve, *flags: str, **fields: Any) -> str:
+    def create(self, session: Session, action: Action | Reserve, *flags: str, **fields: Any) -> str:
         """Sends a transfer with the next id and returns its status."""
         self.transfer += 1
         event = {
@@ -275,36 +275,36 @@ class Life:
             "flags": list(flags),
             **fields,
         }
-        return books.does("create_transfers", events=[event])
+        return session.submit("create_transfers", events=[event])
 
-    def reserve(self, books: Books, action: Reserve, day: date) -> None:
+    def reserve(self, session: Session, action: Reserve, day: date) -> None:
         """Reserves funds, which keep earning interest but are unavailable to other payments."""
         payer = self.deposits[action.payer]
-        status = self.create(books, action, "pending")
-        if (status == "created") != payer.has_room(action.amount):
-            raise Wrong(f"{day}: {action} returned {status}, with {payer.balance} on the account")
+        status = self.create(session, action, "pending")
+        if (status == "created") != payer.can_pay(action.amount):
+            raise Mismatch(f"{day}: {action} returned {status}, with {payer.balance} on the account")
         if status == "created":
             action.transfer = self.transfer
             payer.reserved += action.amount
 
-    def end_reservation(self, books: Books, action: EndReservation, day: date) -> None:
+    def end_reservation(self, session: Session, action: EndReservation, day: date) -> None:
         """Ends a reservation. It counts as a payment only when it is posted."""
         if not action.of.transfer:
             return
         paid = Action(action.of.payer, action.of.payee, int(action.of.amount * action.share))
         end = "post_pending_transfer" if paid.amount else "void_pending_transfer"
-        if (status := self.create(books, paid, end, pending_id=str(action.of.transfer))) != "created":
-            raise Wrong(f"{day}: {action} returned {status}")
+        if (status := self.create(session, paid, end, pending_id=str(action.of.transfer))) != "created":
+            raise Mismatch(f"{day}: {action} returned {status}")
         self.deposits[action.of.payer].reserved -= action.of.amount
         if paid.amount:
-            self.moves(paid, day)
+            self.move(paid, day)
 
-    def take_back(self, books: Books, action: TakeBack, day: date) -> None:
+    def reverse(self, session: Session, action: Reversal, day: date) -> None:
         """Reverses a payment as if it had never been made, including its charges. Only available funds can be returned."""
         begins = (day.replace(day=1) - DAY).replace(day=1)
         # Skip accounts that were closed or reopened in the meantime.
-        is_as_before = {account: not one.is_closed and one.opened_on == self.first for account, one in self.deposits.items()}
-        recent = [one for one in self.paid if one[0] >= begins and is_as_before[one[2].payer]]
+        is_unchanged = {account: not one.is_closed and one.opened_on == self.first for account, one in self.deposits.items()}
+        recent = [one for one in self.paid if one[0] >= begins and is_unchanged[one[2].payer]]
         if not recent:
             return
         paid = recent[int(action.chance * len(recent))]
@@ -319,54 +319,58 @@ class Life:
             "ledger": EURO,
             "code": 10,
         }
-        status, payee = books.does("create_transfers", events=[event]), self.deposits.get(payment.payee)
-        is_allowed = payee is None or payee.has_room(payment.amount)
+        status, payee = session.submit("create_transfers", events=[event]), self.deposits.get(payment.payee)
+        is_allowed = payee is None or payee.can_pay(payment.amount)
         if (status == "created") != is_allowed:
-            raise Wrong(f"{day}: reversing {payment} of {on} returned {status}, with {payee and payee.balance} on the account")
+            raise Mismatch(f"{day}: reversing {payment} of {on} returned {status}, with {payee and payee.balance} on the account")
         if not is_allowed:
             return
         payer = self.deposits[payment.payer]
-        payer.moves(payment.amount, day)
-        payer.taken_back.append((on, day, -payment.amount))
+        payer.move(payment.amount, day)
+        payer.reversals.append((on, day, -payment.amount))
         payer.movements.append((day, payment.amount))
         if payment.payer // 2 != payment.payee // 2:
             payer.payments[(on.year, on.month)] -= 1
         if payee is not None:
-            payee.moves(-payment.amount, day)
+            payee.move(-payment.amount, day)
             if payee.opened_on <= on:
-                payee.taken_back.append((on, day, payment.amount))
+                payee.reversals.append((on, day, payment.amount))
             payee.movements.append((day, -payment.amount))
 
-    def carry_out(self, books: Books, action: Anything, day: date) -> None:
+    def perform(self, session: Session, action: AnyAction, day: date) -> None:
         """Executes an action, and checks that the ledger accepts it if and only if the model does."""
-        if isinstance(action, TakeBack):
-            return self.take_back(books, action, day)
+        if isinstance(action, Reversal):
+            return self.reverse(session, action, day)
         if isinstance(action, Reserve):
-            return self.reserve(books, action, day)
+            return self.reserve(session, action, day)
         if isinstance(action, EndReservation):
-            return self.end_reservation(books, action, day)
-        if isinstance(action, Action) and action.counts < 0 and len(self.deposits[action.payee].lines) < -action.counts:
+            return self.end_reservation(session, action, day)
+        if (
+            isinstance(action, Action)
+            and action.value_offset_days < 0
+            and len(self.deposits[action.payee].lines) < -action.value_offset_days
+        ):
             # The interest of those days is already posted.
-            action.counts = 0
-        status = self.send(books, action, day)
+            action.value_offset_days = 0
+        status = self.send(session, action, day)
         if isinstance(action, Close):
-            self.deposits[action.account].closes(day)
+            self.deposits[action.account].close(day)
         elif isinstance(action, Reopen):
             self.reopen(action.account, day)
         elif isinstance(action, NewRate):
             self.products[action.product]["changes"] = [{"on": str(day), "annual_rate": action.rate}]
         else:
             payer = self.deposits.get(action.payer)
-            is_allowed = payer is None or payer.has_room(action.amount)
-            if action.counts and status == "deposit_not_found" and self.deposits[action.payee].is_closed:
+            is_allowed = payer is None or payer.can_pay(action.amount)
+            if action.value_offset_days and status == "deposit_not_found" and self.deposits[action.payee].is_closed:
                 status = "created"
             if (status == "created") != is_allowed:
-                raise Wrong(f"{day}: {action} returned {status}, with {payer and payer.balance} on the account")
+                raise Mismatch(f"{day}: {action} returned {status}, with {payer and payer.balance} on the account")
             if is_allowed:
-                self.moves(action, day)
+                self.move(action, day)
             return
         if status != "created":
-            raise Wrong(f"{day}: {action} returned {status}")
+            raise Mismatch(f"{day}: {action} returned {status}")
 
     def reopen(self, account: int, day: date) -> None:
         """Reopens a deposit. A month is charged only once, under whichever product. The balance counts as deposited that day,
@@ -375,95 +379,99 @@ class Life:
         before = self.deposits[account]
         self.former.append((self.product_of[account], before))
         product = self.product_of[account] = 201 - account % 2
-        again = Deposit(self.products[product], day, balance=before.balance, limit=before.limit)
-        again.reserved = before.reserved
+        reopened = Deposit(self.products[product], day, balance=before.balance, limit=before.limit)
+        reopened.reserved = before.reserved
         if Fraction(before.terms.get("charges", {}).get("monthly", "0")):
-            again.charged = before.charged
-        self.deposits[account] = again
+            reopened.charged = before.charged
+        self.deposits[account] = reopened
 
-    def moves(self, action: Action, day: date) -> None:
+    def move(self, action: Action, day: date) -> None:
         """Moves money between two accounts."""
         if (payer := self.deposits.get(action.payer)) is not None:
             payer.movements.append((day, -action.amount))
             self.paid.append((day, self.transfer, action))
             if action.payer // 2 == action.payee // 2:
-                payer.moves(-action.amount, day)
+                payer.move(-action.amount, day)
             else:
-                payer.pays(action.amount, day)
+                payer.pay(action.amount, day)
         if (payee := self.deposits.get(action.payee)) is not None:
-            payee.moves(action.amount, day)
-            payee.movements.append((day + action.counts * DAY, action.amount))
-            if action.counts:
-                payee.counts_from(action.amount, day, day + action.counts * DAY)
+            payee.move(action.amount, day)
+            payee.movements.append((day + action.value_offset_days * DAY, action.amount))
+            if action.value_offset_days:
+                payee.set_value_date(action.amount, day, day + action.value_offset_days * DAY)
 
-    def compare(self, books: Books, day: date) -> None:
+    def compare(self, session: Session, day: date) -> None:
         """Compares each account and deposit, and the totals of the bank's own accounts."""
         ids = [str(account_id(account)) for account in self.deposits]
-        accounts, deposits = books.ask("lookup_accounts", ids=ids), books.ask("lookup_deposits", ids=ids)
-        for (number, known), account, deposit in zip(self.deposits.items(), accounts, deposits, strict=True):
+        accounts, deposits = session.execute("lookup_accounts", ids=ids), session.execute("lookup_deposits", ids=ids)
+        for (number, model), account, deposit in zip(self.deposits.items(), accounts, deposits, strict=True):
             balance = int(account["credits_posted"]) - int(account["debits_posted"])
-            told = {"balance": balance, "interest": int(deposit["interest"]), "tax": int(deposit["tax"])}
-            right = {"balance": known.balance, "interest": known.interest - known.cost, "tax": known.tax}
-            same(f"{day}, account {number}, terms {known.terms}", told, right)
-        self.compare_own(books, day)
+            reported = {"balance": balance, "interest": int(deposit["interest"]), "tax": int(deposit["tax"])}
+            expected = {"balance": model.balance, "interest": model.interest - model.cost, "tax": model.tax}
+            assert_equal(f"{day}, account {number}, terms {model.terms}", reported, expected)
+        self.compare_own(session, day)
 
-    def compare_own(self, books: Books, day: date) -> None:
+    def compare_own(self, session: Session, day: date) -> None:
         """Compares the bank's payables, income and expense. Interest accrues daily and is rounded once per product."""
-        sums = books.sums(EURO)
+        totals = session.totals(EURO)
         own = [(self.product_of[account], deposit) for account, deposit in self.deposits.items()] + self.former
-        all_of, payable, receivable = [deposit for _, deposit in own], 0, 0
+        deposits, payable, receivable = [deposit for _, deposit in own], 0, 0
         for product in self.products:
-            accrued = [deposit.accrues() for under, deposit in own if under == product]
+            accrued = [deposit.unposted_accruals() for under, deposit in own if under == product]
             payable += rounded(sum((earned for earned, _ in accrued), Fraction(0)), "down")
             receivable += rounded(sum((cost for _, cost in accrued), Fraction(0)), "down")
-        right = {
-            TAX_PAYABLE: sum(one.tax for one in all_of),
-            CHARGES: sum(one.charges for one in all_of),
+        expected = {
+            TAX_PAYABLE: sum(one.tax for one in deposits),
+            CHARGES: sum(one.charges for one in deposits),
             PAYABLE: payable,
             RECEIVABLE: -receivable,
-            INTEREST_EXPENSE: -payable - sum(one.interest for one in all_of),
-            INTEREST_INCOME: receivable + sum(one.cost for one in all_of),
+            INTEREST_EXPENSE: -payable - sum(one.interest for one in deposits),
+            INTEREST_INCOME: receivable + sum(one.cost for one in deposits),
         }
-        told = {str(code): sums.get(code, 0) for code in right}
-        same(f"{day}, the bank's accounts, products {self.products}", told, {str(code): sum_ for code, sum_ in right.items()})
+        reported = {str(code): totals.get(code, 0) for code in expected}
+        assert_equal(
+            f"{day}, the bank's accounts, products {self.products}",
+            reported,
+            {str(code): sum_ for code, sum_ in expected.items()},
+        )
 
     def run(self) -> None:
         """Closes each day separately and compares, then repeats with several days closed at once."""
-        books = Books.of_a_life(self.fen, self.rng, EURO)
+        session = Session.for_scenario(self.fen, self.rng, EURO)
         try:
-            self.open(books)
-            for place, actions in enumerate(self.plan()):
-                day = self.first + place * DAY
+            self.open(session)
+            for index, actions in enumerate(self.plan()):
+                day = self.first + index * DAY
                 for action in actions:
-                    self.carry_out(books, action, day)
-                books.ends_day(day)
-                self.sweeps(day)
+                    self.perform(session, action, day)
+                session.close_day(day)
+                self.run_sweep(day)
                 for deposit in self.deposits.values():
-                    deposit.ends_day(day)
-                self.compare(books, day)
+                    deposit.close_day(day)
+                self.compare(session, day)
             self.compare_calculation()
-            books.must_be_the_same_in_leaps(EURO)
+            session.check_batched_day_ends(EURO)
         finally:
-            books.close()
+            session.close()
 
     def compare_calculation(self) -> None:
         """Checks that `fen interest` over the whole scenario agrees with the ledger, which calculates period by period."""
         through = self.first + self.days * DAY
-        for number, known in self.deposits.items():
-            if known.is_closed or known.due or known.opened_on != self.first:
+        for number, model in self.deposits.items():
+            if model.is_closed or model.due or model.opened_on != self.first:
                 continue
-            if (known.taken_back or known.has_waited) and known.terms.get("compounding") == "none":
+            if (model.reversals or model.was_deferred) and model.terms.get("compounding") == "none":
                 # `fen interest` has no input for reversed payments or late-booked charges.
                 continue
-            moved = [(on, amount) for on, amount in known.movements if amount and on < through]
+            moved = [(on, amount) for on, amount in model.movements if amount and on < through]
             movements = [{"on": str(on), "amount": f"{amount / 100:.2f}"} for on, amount in moved]
-            terms = {key: value for key, value in known.terms.items() if key != "charges"}
-            asked = {"currency": "EUR", "opened_on": str(self.first), "through": str(through), "movements": movements, **terms}
-            done = subprocess.run([self.fen, "interest"], input=json.dumps(asked), capture_output=True, text=True, check=False)
+            terms = {key: value for key, value in model.terms.items() if key != "charges"}
+            request = {"currency": "EUR", "opened_on": str(self.first), "through": str(through), "movements": movements, **terms}
+            done = subprocess.run([self.fen, "interest"], input=json.dumps(request), capture_output=True, text=True, check=False)
             if done.returncode:
-                raise Wrong(f"{asked}: {done.stdout} {done.stderr}")
-            told = {"interest": 0, "tax": 0}
+                raise Mismatch(f"{request}: {done.stdout} {done.stderr}")
+            reported = {"interest": 0, "tax": 0}
             for one in json.loads(done.stdout)["postings"]:
-                told[one["what"]] += minor(one["amount"]) if one["on"] < str(through) else 0
-            right = {"interest": known.interest - known.cost, "tax": known.tax}
-            same(f"`fen interest` of account {number}, {known.terms}", told, right)
+                reported[one["what"]] += minor(one["amount"]) if one["on"] < str(through) else 0
+            expected = {"interest": model.interest - model.cost, "tax": model.tax}
+            assert_equal(f"`fen interest` of account {number}, {model.terms}", reported, expected)

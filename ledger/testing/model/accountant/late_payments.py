@@ -13,19 +13,19 @@ from fractions import Fraction
 from itertools import pairwise
 from typing import Any
 
-from books import Books, same
 from deposit_model import DAY
 from portfolio import CASH, CODES, YUAN, random_terms
+from session import Session, assert_equal
 
 ACCOUNT, LOAN = 7 << 64, 5
 
 
 @dataclass
-class Told:
+class Event:
     """A loan event, its effective date, and the number of days by which it is reported late."""
 
-    counts_on: date
-    after: int
+    effective_on: date
+    delay_days: int
     op: str
     fields: dict[str, Any]
 
@@ -45,24 +45,26 @@ class LatePayments:
         self.amount = rng.randrange(low, min(int(self.terms.get("amount_max", 30_000_000)), low * 40))
         self.stated = self.state_terms()
         actions = [self.next_action(number) for number in range(rng.randrange(1, 9))]
-        self.actions = sorted(actions, key=lambda action: action.counts_on)
+        self.actions = sorted(actions, key=lambda action: action.effective_on)
         # Events with the same effective date apply in the order in which they were reported.
         for before, action in pairwise(self.actions):
-            action.after = max(action.after, before.after) if action.counts_on == before.counts_on else action.after
+            action.delay_days = (
+                max(action.delay_days, before.delay_days) if action.effective_on == before.effective_on else action.delay_days
+            )
         if self.terms.get("prepayment") == "full_settlement_only":
-            self.settle_all_that_is_known()
+            self.delay_settlements()
 
-    def settle_all_that_is_known(self) -> None:
-        """Such a loan accepts an advance payment only if it settles the loan, and that amount depends on whether an earlier
-        payment has been reported.
+    def delay_settlements(self) -> None:
+        """Reports each prepayment after all earlier events. A `full_settlement_only` loan accepts only the payoff amount,
+        which depends on the payments reported so far.
         """
         latest = self.first
         for action in self.actions:
-            told = action.counts_on + action.after * DAY
+            reported_on = action.effective_on + action.delay_days * DAY
             if action.op == "prepay":
-                told = max(told, latest)
-                action.after = (told - action.counts_on).days
-            latest = max(latest, told)
+                reported_on = max(reported_on, latest)
+                action.delay_days = (reported_on - action.effective_on).days
+            latest = max(latest, reported_on)
 
     def state_terms(self) -> dict[str, Any]:
         """Returns the terms that the product leaves to each loan."""
@@ -72,11 +74,11 @@ class LatePayments:
             stated["daily_rate" if terms["rate_per"] == "day" else "annual_rate"] = f"{float(rate):.6f}"
         if "periods" not in terms:
             most = min(14, int(terms.get("periods_max", 14)))
-            many = self.rng.randrange(int(terms.get("periods_min", 3)), most)
-            stated["periods"] = 1 if terms["amortisation"] == "bullet" else many
+            periods = self.rng.randrange(int(terms.get("periods_min", 3)), most)
+            stated["periods"] = 1 if terms["amortisation"] == "bullet" else periods
         return stated
 
-    def next_action(self, number: int) -> Told:
+    def next_action(self, number: int) -> Event:
         """Returns a random event, usually a repayment."""
         rng, day = self.rng, self.first + self.rng.randrange(1, self.days) * DAY
         fields: dict[str, Any] = {"id": 2000 + number, "loan_id": LOAN, "effective_on": str(day)}
@@ -84,35 +86,35 @@ class LatePayments:
         if op == "charge":
             fields |= {"kind": rng.choice(["fee", "penalty"]), "due_on": str(day)}
         fields["amount"] = str(rng.randrange(1, 5000 if op == "charge" else max(2, self.amount // 3)))
-        return Told(day, rng.choice([0, 0, 1, 5, 20, 60]), op, fields)
+        return Event(day, rng.choice([0, 0, 1, 5, 20, 60]), op, fields)
 
-    def lead(self, actions: list[Told], is_late: bool) -> tuple[list[Told], dict[str, Any], dict[int, int]]:
+    def run_events(self, actions: list[Event], is_late: bool) -> tuple[list[Event], dict[str, Any], dict[int, int]]:
         """Runs a ledger until all events are reported. Returns the accepted events, the loan and the bank's balances."""
-        books, taken = Books(self.fen), []
+        session, accepted = Session(self.fen), []
         try:
-            books.must("put_product", **self.terms)
+            session.submit_ok("put_product", **self.terms)
             accounts = [{"id": CASH, "ledger": YUAN, "code": 1001}, {"id": ACCOUNT, "ledger": YUAN, "code": 2001}]
-            books.must("create_accounts", events=accounts)
-            about = {"product_id": self.terms["id"], "account_id": ACCOUNT, "effective_on": str(self.first)}
-            books.must("disburse", id=1000, loan_id=LOAN, amount=str(self.amount), **about, **self.stated)
+            session.submit_ok("create_accounts", events=accounts)
+            fields = {"product_id": self.terms["id"], "account_id": ACCOUNT, "effective_on": str(self.first)}
+            session.submit_ok("disburse", id=1000, loan_id=LOAN, amount=str(self.amount), **fields, **self.stated)
             for day in (self.first + number * DAY for number in range(self.days + 61)):
                 for action in actions:
-                    if action.counts_on + (action.after if is_late else 0) * DAY != day:
+                    if action.effective_on + (action.delay_days if is_late else 0) * DAY != day:
                         continue
-                    if books.does(action.op, **action.fields) == "created":
-                        taken.append(action)
-                books.must("day_end", through=str(day))
-            (loan,) = books.ask("lookup_loans", ids=[str(LOAN)])
-            return taken, loan, books.sums(YUAN)
+                    if session.submit(action.op, **action.fields) == "created":
+                        accepted.append(action)
+                session.submit_ok("day_end", through=str(day))
+            (loan,) = session.execute("lookup_loans", ids=[str(LOAN)])
+            return accepted, loan, session.totals(YUAN)
         finally:
-            books.close()
+            session.close()
 
     def run(self) -> None:
         """Checks that events accepted on time are also accepted late, with the same result."""
-        taken, loan, sums = self.lead(self.actions, is_late=False)
-        also, late_loan, late_sums = self.lead(taken, is_late=True)
-        about = f"a loan of {self.amount} on {self.first}, {self.stated}, {taken}, {self.terms}"
-        same(f"taken late, {about}", {"actions": len(also)}, {"actions": len(taken)})
-        same(f"backdated, {about}", late_loan, loan)
-        names = {name: sums.get(code, 0) for name, code in CODES.items()}
-        same(f"backdated, {about}", {name: late_sums.get(code, 0) for name, code in CODES.items()}, names)
+        accepted, loan, totals = self.run_events(self.actions, is_late=False)
+        accepted_late, late_loan, late_totals = self.run_events(accepted, is_late=True)
+        context = f"a loan of {self.amount} on {self.first}, {self.stated}, {accepted}, {self.terms}"
+        assert_equal(f"accepted late, {context}", {"actions": len(accepted_late)}, {"actions": len(accepted)})
+        assert_equal(f"backdated, {context}", late_loan, loan)
+        names = {name: totals.get(code, 0) for name, code in CODES.items()}
+        assert_equal(f"backdated, {context}", {name: late_totals.get(code, 0) for name, code in CODES.items()}, names)

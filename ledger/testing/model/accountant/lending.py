@@ -15,12 +15,12 @@ from typing import Any
 from deposit_model import DAY, months_later, rounded
 
 PARTS = ("penalties", "fees", "interest", "principal")
-"""In the order in which money pays them."""
+"""The components of an instalment, in payment allocation order."""
 CLASSES = ("normal", "special_mention", "substandard", "doubtful", "loss")
 YEAR = {"act/365": 365, "act/360": 360, "30/360": 360}
 
 
-def nothing() -> dict[str, int]:
+def zero_amounts() -> dict[str, int]:
     """Returns a zero amount for each component."""
     return dict.fromkeys(PARTS, 0)
 
@@ -31,21 +31,21 @@ class Row:
 
     begins: date
     due_on: date
-    due: dict[str, int] = field(default_factory=nothing)
-    paid: dict[str, int] = field(default_factory=nothing)
-    waived: dict[str, int] = field(default_factory=nothing)
-    bears: int = 0
+    due: dict[str, int] = field(default_factory=zero_amounts)
+    paid: dict[str, int] = field(default_factory=zero_amounts)
+    waived: dict[str, int] = field(default_factory=zero_amounts)
+    interest_base: int = 0
     """The principal on which its interest is calculated."""
     period_begins: date | None = None
     """The start of the period, if a prepayment has already collected the interest of its first days."""
     subsidised: int = 0
     """The part of the interest that a third party pays."""
     late: Fraction = Fraction(0)
-    """Interest for lateness."""
+    """Penalty interest."""
     charged: int = 0
     """Other penalties."""
     is_instalment: bool = True
-    """Charges are due with instalments, not with what is paid down or repaid early."""
+    """Charges are due with instalments, not with down payments or prepayments."""
     held: set[str] = field(default_factory=set)
     """The parts that were in suspense at some event, and stay there until they are paid."""
 
@@ -72,22 +72,22 @@ class Loan:
     periods: int
     begins: date
     rows: list[Row] = field(default_factory=list)
-    paid_back: list[tuple[date, int]] = field(default_factory=list)
-    """Principal, and the first day that does not bear interest on it."""
+    repaid: list[tuple[date, int]] = field(default_factory=list)
+    """Principal repayments: the first day without interest on each, and its amount."""
     overpaid: int = 0
     lost: dict[str, int] | None = None
     """The amounts owed at the write-off, excluding unbilled interest."""
-    given_up_on: date | None = None
+    written_off_on: date | None = None
     recovered: int = 0
     sold: tuple[int, int, int] | None = None
-    """Interest, fees and penalties that were ours when it was sold; what is earned later is the buyer's."""
+    """Interest, fees and penalties that the bank had earned by the sale. Later income belongs to the buyer."""
     interest_billed: int = 0
     """Interest that was recognised by the day of the write-off."""
-    cancelled: dict[str, int] = field(default_factory=nothing)
+    cancelled: dict[str, int] = field(default_factory=zero_amounts)
     """Amounts that were written off while in suspense, and so were never income."""
     waived_in_suspense: int = 0
     """Penalties that were waived while in suspense."""
-    watched: tuple[date, int] | None = None
+    observation: tuple[date, int] | None = None
     """After a waiver cleared arrears: the last day with anything past due, and the days past due before the waiver."""
     waived_days: int = 0
     """The same days past due, which count for non-accrual until the next repayment."""
@@ -101,19 +101,19 @@ class Loan:
         """Returns whether the rate is a daily rate."""
         return bool(self.terms.get("rate_per") == "day")
 
-    def share(self, begins: date, ends: date) -> Fraction:
+    def share(self, begins: date, end: date) -> Fraction:
         """Returns the fraction of the rate for an interval. With periodic interest, a full month is one twelfth."""
         if self.is_daily:
-            return Fraction((ends - begins).days)
+            return Fraction((end - begins).days)
         if self.terms["interest_accrual"] == "per_period" and self.terms["period"]["unit"] == "month":
             return Fraction(1, 12)
-        return Fraction((ends - begins).days, YEAR[self.terms["day_count"]])
+        return Fraction((end - begins).days, YEAR[self.terms["day_count"]])
 
     def exact(self, row: Row, day: date) -> Fraction:
         """Returns a row's exact interest before a day. It accrues evenly within a period."""
         begins = row.period_begins or row.begins
         days = Fraction((min(day, row.due_on) - row.begins).days, (row.due_on - begins).days)
-        return row.bears * self.rate / 100 * self.share(begins, row.due_on) * days
+        return row.interest_base * self.rate / 100 * self.share(begins, row.due_on) * days
 
     def earned(self, row: Row, until: date) -> Fraction:
         """Like `exact`, but principal that was repaid early stops accruing."""
@@ -121,9 +121,9 @@ class Loan:
         if self.terms["amortisation"] == "bullet":
             # The interest is fixed at disbursement and earned evenly.
             return Fraction(row.due["interest"] * len(days), (row.due_on - row.begins).days)
-        owed = [self.amount - sum(amount for since, amount in self.paid_back if since <= day) for day in days]
-        bearing = sum(min(row.bears, rest) for rest in owed)
-        return self.exact(row, until) * Fraction(bearing, max(1, row.bears * len(days)))
+        owed = [self.amount - sum(amount for since, amount in self.repaid if since <= day) for day in days]
+        bearing = sum(min(row.interest_base, rest) for rest in owed)
+        return self.exact(row, until) * Fraction(bearing, max(1, row.interest_base * len(days)))
 
     def rounded(self, amount: Fraction) -> int:
         """Rounds to the minor unit by the product's rule."""
@@ -145,19 +145,19 @@ class Loan:
             row.due["principal"] = self.rounded(self.amount * down / 100 / to) * to
             rows.append(row)
             left -= row.due["principal"]
-        way, grace = self.terms["amortisation"], self.terms.get("grace", {}).get("principal", 0)
+        method, grace = self.terms["amortisation"], self.terms.get("grace", {}).get("principal", 0)
         parts = self.periods - grace
         equal = self.rounded(Fraction(left, parts))
-        if way == "equal_instalment":
+        if method == "equal_instalment":
             monthly = rate / 12
             equal = self.rounded(left * monthly / (1 - (1 + monthly) ** -parts))
         before = self.begins
         for number in range(1, self.periods + 1):
             due_on = self.due_day(number)
-            row = Row(before, due_on, bears=left)
+            row = Row(before, due_on, interest_base=left)
             interest = self.rounded(left * rate * self.share(before, due_on))
-            principal = equal - interest if way == "equal_instalment" else equal
-            if number <= grace or way in ("interest_only", "bullet"):
+            principal = equal - interest if method == "equal_instalment" else equal
+            if number <= grace or method in ("interest_only", "bullet"):
                 principal = 0
             principal = left if number == self.periods else min(left, principal)
             row.due |= {"principal": principal, "interest": interest}
@@ -171,23 +171,23 @@ class Loan:
         if subsidy is None:
             return
         share = min(Fraction(subsidy["points"]) / self.rate, Fraction(subsidy["share_max"]) / 100)
-        room = int(subsidy["per_borrower"])
+        remaining_cap = int(subsidy["per_borrower"])
         for row in self.rows:
-            row.subsidised = min(room, int(row.due["interest"] * share))
-            room -= row.subsidised
+            row.subsidised = min(remaining_cap, int(row.due["interest"] * share))
+            remaining_cap -= row.subsidised
 
-    def ages_to(self, day: date) -> None:
+    def age_to(self, day: date) -> None:
         """Accrues penalty interest on the principal that was overdue on the previous day."""
         multiple = Fraction(self.terms.get("penalty_multiple", "1.5"))
-        a_day = self.rate / 100 / (1 if self.is_daily else YEAR[self.terms["day_count"]])
-        if self.watched and self.days_past_due(day):
-            self.watched = (day, self.watched[1])
+        daily_rate = self.rate / 100 / (1 if self.is_daily else YEAR[self.terms["day_count"]])
+        if self.observation and self.days_past_due(day):
+            self.observation = (day, self.observation[1])
         for row in self.rows if self.lost is None else []:
             if row.due_on < day:
-                row.late += row.open("principal") * multiple * a_day
+                row.late += row.open("principal") * multiple * daily_rate
                 row.due["penalties"] = self.rounded(row.late) + row.charged
 
-    def pays(self, amount: int, day: date) -> None:
+    def pay(self, amount: int, day: date) -> None:
         """Allocates a payment to past-due amounts, then due amounts, then the next or, for some products, the last rows."""
         self.waived_days = 0 if amount else self.waived_days
         later = [row for row in self.rows if row.due_on > day]
@@ -199,27 +199,27 @@ class Loan:
                 row.paid[part] += paid
                 amount -= paid
                 if part == "principal" and paid:
-                    self.paid_back.append((day, paid))
+                    self.repaid.append((day, paid))
         self.overpaid += amount
 
-    def repays(self, amount: int, day: date) -> None:
+    def repay(self, amount: int, day: date) -> None:
         """A payment of at least the payoff amount settles the loan, without future interest."""
         ended = copy.deepcopy(self)
-        back = ended.ends(day)
-        if amount + back >= ended.due_by(date.max):
-            self.rows, amount = ended.rows, amount + back
-        self.pays(amount, day)
+        refund = ended.cancel_future_interest(day)
+        if amount + refund >= ended.due_by(date.max):
+            self.rows, amount = ended.rows, amount + refund
+        self.pay(amount, day)
 
-    def settles(self, day: date) -> int:
+    def settle(self, day: date) -> int:
         """Settles the loan early and returns the payoff amount."""
-        back = self.ends(day)
+        refund = self.cancel_future_interest(day)
         amount = self.due_by(date.max)
-        self.pays(amount, day)
-        return amount - back
+        self.pay(amount, day)
+        return amount - refund
 
-    def ends(self, day: date) -> int:
+    def cancel_future_interest(self, day: date) -> int:
         """Cancels all interest after today. Returns the amount of it that was already paid and is refunded."""
-        until, back = day + DAY if self.terms.get("settlement_day_bears_interest") else day, 0
+        until, refund = day + DAY if self.terms.get("settlement_day_bears_interest") else day, 0
         for row in self.rows:
             if row.begins <= day < row.due_on:
                 row.due["interest"] = self.rounded(self.earned(row, until))
@@ -229,16 +229,16 @@ class Loan:
         for row in self.rows:
             ahead = max(0, -row.open("interest"))
             row.paid["interest"] -= ahead
-            back += ahead
-        return back
+            refund += ahead
+        return refund
 
-    def takes_up(self, told: list[dict[str, Any]], amount: int, day: date) -> str:
+    def adopt_schedule(self, reported: list[dict[str, Any]], amount: int, day: date) -> str:
         """Checks the ledger's instalments after a prepayment, and returns any discrepancy. The prepayment's row has the
         period's interest so far, and later rows have interest on the remaining principal.
         """
         rows, before, period_begins, left = [], self.begins, self.begins, self.amount
-        for one in told:
-            row = Row(before, date.fromisoformat(one["due_on"]), bears=left, period_begins=period_begins)
+        for one in reported:
+            row = Row(before, date.fromisoformat(one["due_on"]), interest_base=left, period_begins=period_begins)
             row.is_instalment = one["kind"] == "instalment"
             for part in PARTS:
                 row.due[part], row.paid[part] = int(one["due"][part]), int(one["paid"][part])
@@ -247,17 +247,17 @@ class Loan:
             rows.append(row)
             left, before = left - row.due["principal"], row.due_on
             period_begins = period_begins if one["kind"] == "prepayment" else before
-        wrong = "principal" if left or self.owed("principal") - sum(row.open("principal") for row in rows) > amount else ""
+        mismatch = "principal" if left or self.owed("principal") - sum(row.open("principal") for row in rows) > amount else ""
         by_day = {known.due_on: known for known in self.rows}
-        before_it = self.rows if len(rows) == len(self.rows) else [by_day.get(row.due_on, row) for row in rows]
-        for row, known in zip(rows, before_it, strict=True):
+        previous_rows = self.rows if len(rows) == len(self.rows) else [by_day.get(row.due_on, row) for row in rows]
+        for row, known in zip(rows, previous_rows, strict=True):
             row.late, row.charged, row.held = known.late, known.charged, known.held
             if row.due_on > day and abs(self.exact(row, row.due_on) - row.due["interest"]) > 1:
-                wrong = f"{row}: its interest is {float(self.exact(row, row.due_on))}"
+                mismatch = f"{row}: its interest is {float(self.exact(row, row.due_on))}"
         more = sum(row.paid["principal"] for row in rows) - sum(row.paid["principal"] for row in self.rows)
-        self.paid_back.append((day, more))
+        self.repaid.append((day, more))
         self.rows = rows
-        return wrong
+        return mismatch
 
     def charge(self, part: str, amount: int, due_on: date) -> None:
         """Adds a fee or a penalty to the next instalment that is not yet past due."""
@@ -269,22 +269,22 @@ class Loan:
         """Waives owed amounts, oldest first. A waiver that clears arrears starts the observation period."""
         late = self.days_past_due(day)
         for row in self.rows:
-            forgiven = min(amount, row.open(part))
-            row.waived[part] += forgiven
-            self.waived_in_suspense += forgiven if part in row.held and self.sold is None else 0
-            amount -= forgiven
+            waived = min(amount, row.open(part))
+            row.waived[part] += waived
+            self.waived_in_suspense += waived if part in row.held and self.sold is None else 0
+            amount -= waived
         if self.days_past_due(day) < late:
-            self.watched = (day, max(late, self.watched[1] if self.watched else 0))
+            self.observation = (day, max(late, self.observation[1] if self.observation else 0))
             self.waived_days = max(late, self.waived_days)
 
-    def watched_days(self, day: date) -> int:
+    def observation_days(self, day: date) -> int:
         """Returns the days past due below which the class cannot fall, or zero outside the observation period."""
-        if self.watched is None or not self.owed("principal"):
+        if self.observation is None or not self.owed("principal"):
             return 0
-        since, late = self.watched
+        since, late = self.observation
         due = [row.due_on for row in self.rows if row.is_instalment and row.due_on > since]
-        ends = max([months_later(due[0] if due else since, 12), *(second + DAY for second in due[1:2])])
-        return late if day < ends else 0
+        end = max([months_later(due[0] if due else since, 12), *(second + DAY for second in due[1:2])])
+        return late if day < end else 0
 
     def owed(self, part: str, by: date = date.max) -> int:
         """Returns the amount owed on the rows that are due by a day."""
@@ -302,7 +302,7 @@ class Loan:
         """Returns the risk class, from 0 (normal) to 4 (loss)."""
         days = self.terms.get("classification", {})
         bounds = [days.get(name, usual) for name, usual in zip(CLASSES[1:], (0, 90, 270, 360), strict=True)]
-        return sum(max(self.days_past_due(day), self.watched_days(day)) > bound for bound in bounds)
+        return sum(max(self.days_past_due(day), self.observation_days(day)) > bound for bound in bounds)
 
     def is_non_accrual(self, day: date) -> bool:
         """Returns whether interest is recognised as income only when it is paid."""
@@ -318,18 +318,18 @@ class Loan:
                 row.held.add("penalties")
 
     def suspended(self, part: str, day: date) -> int:
-        """The billed interest, or the penalties, in suspense."""
+        """Returns the billed interest or the penalties in suspense."""
         rows = [row for row in self.rows if part == "penalties" or row.due_on <= day]
         return sum(row.open(part) for row in rows if part in row.held or self.is_non_accrual(day))
 
-    def give_up(self, day: date) -> None:
+    def write_off(self, day: date) -> None:
         """Writes the loan off. Interest paid for future days repays principal, and suspended amounts are cancelled."""
-        ahead = copy.deepcopy(self).ends(day)
-        self.cancelled = nothing() | {part: self.suspended(part, day) for part in ("interest", "penalties")}
+        ahead = copy.deepcopy(self).cancel_future_interest(day)
+        self.cancelled = zero_amounts() | {part: self.suspended(part, day) for part in ("interest", "penalties")}
         self.lost = {part: self.owed(part, day if part == "interest" else date.max) for part in PARTS}
         ahead = min(ahead, self.lost["principal"])
         self.lost["principal"] -= ahead
-        self.interest_billed, self.given_up_on = self.recognised(day) - ahead, day
+        self.interest_billed, self.written_off_on = self.recognised(day) - ahead, day
 
     def recognised(self, day: date) -> int:
         """Returns the interest billed by a day or paid in advance, including its subsidised part."""
@@ -347,4 +347,4 @@ class Loan:
         ahead = sum(row.paid["interest"] for row in self.rows if row.due_on > day)
         if row is None:
             return 0, Fraction(0), ahead
-        return row.bears, self.exact(row, day) / max(row.bears, 1), ahead
+        return row.interest_base, self.exact(row, day) / max(row.interest_base, 1), ahead

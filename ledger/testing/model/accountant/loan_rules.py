@@ -11,10 +11,10 @@ from datetime import date
 from fractions import Fraction
 from itertools import pairwise
 
-from books import Wrong, same
 from deposit_model import DAY, months_later
 from lending import YEAR
 from loan_schedules import holidays, moved_period, rate_change_after_advance
+from session import Mismatch, assert_equal
 from single_loan import Instalment, SingleLoan, random_start, random_terms
 
 OUTSIDE = "periods_outside_product"
@@ -44,7 +44,7 @@ def term_limits(fen: str, rng: random.Random) -> None:
             loan.post("reschedule", OUTSIDE, first_due_on=first_due_on, periods=rejected)
             loan.post("reschedule", first_due_on=first_due_on, periods=accepted)
         loan.post("reschedule", OUTSIDE, first_due_on=str(months_later(loan.day, 3)), periods=most)
-        loan.books.must("put_product", **terms | {"periods_max": most + 1})
+        loan.session.submit_ok("put_product", **terms | {"periods_max": most + 1})
         loan.post("reschedule", OUTSIDE, first_due_on=first_due_on, periods=most + 2)
         loan.post("reschedule", first_due_on=first_due_on, periods=most + 1)
 
@@ -80,7 +80,7 @@ def default_on(loan: SingleLoan, rng: random.Random) -> tuple[int, int]:
     penalties = sum(loan.round(row.principal * penalty_rate * (loan.day - row.due_on).days) for row in overdue)
     billed = sum(row.interest for row in overdue)
     expected = {"suspense": billed + penalties, "interest income": 0, "penalty income": 0}
-    same("in non-accrual", loan.balances(), expected)
+    assert_equal("in non-accrual", loan.balances(), expected)
     not_due = loan.amount - sum(row.principal for row in overdue)
     return billed + loan.round(not_due * daily_rate * (loan.day - overdue[-1].due_on).days), penalties
 
@@ -94,13 +94,13 @@ def restructuring_with_suspense(fen: str, rng: random.Random) -> None:
         periods = rng.randrange(2, 7)
         loan.post("reschedule", first_due_on=str(first_due_on), periods=periods)
         expected = {"suspense": interest + penalties, "interest income": 0, "penalty income": 0, "principal": -loan.amount}
-        same("after the restructuring", loan.balances(), expected)
-        same("observation period", {"started": loan.view().get("watched_until") is not None}, {"started": True})
+        assert_equal("after the restructuring", loan.balances(), expected)
+        assert_equal("observation period", {"started": loan.view().get("watched_until") is not None}, {"started": True})
         rows = daily_schedule(loan, [months_later(first_due_on, number) for number in range(periods)])
         loan.advance_to(first_due_on)
-        same("before the first payment", loan.balances(), {"suspense": interest + penalties})
+        assert_equal("before the first payment", loan.balances(), {"suspense": interest + penalties})
         loan.post("repay", amount=str(rows[0].payable + interest + penalties))
-        same("after the first payment", loan.balances(), {"suspense": 0, "penalty income": penalties})
+        assert_equal("after the first payment", loan.balances(), {"suspense": 0, "penalty income": penalties})
         loan.repay_on_time(rows[1:])
         loan.check_closed(interest + sum(row.interest for row in rows), penalties)
 
@@ -112,11 +112,11 @@ def write_off_with_suspense(fen: str, rng: random.Random) -> None:
         owed = loan.amount + sum(default_on(loan, rng))
         loan.post("write_off")
         expected = dict.fromkeys(loan.balances(), 0) | {"written off": -loan.amount}
-        same("after the write-off", loan.balances(), expected)
+        assert_equal("after the write-off", loan.balances(), expected)
         loan.advance_to(loan.day + rng.randrange(40) * DAY)
         loan.post("recover", "exceeds_written_off", amount=str(owed + 1))
         loan.post("recover", amount=str(owed))
-        same("after the recovery", loan.balances(), expected | {"recovery": owed})
+        assert_equal("after the recovery", loan.balances(), expected | {"recovery": owed})
 
 
 CHECKS = (
@@ -135,5 +135,5 @@ def check_loan_rules(fen: str, seed: int) -> None:
     for check in CHECKS:
         try:
             check(fen, random.Random(seed))
-        except Wrong as wrong:
-            raise Wrong(f"{check.__name__}: {wrong}") from None
+        except Mismatch as mismatch:
+            raise Mismatch(f"{check.__name__}: {mismatch}") from None

@@ -8,9 +8,9 @@ from datetime import date
 from fractions import Fraction
 from itertools import pairwise, product
 
-from books import same
 from deposit_model import DAY, months_later
 from lending import YEAR
+from session import assert_equal
 from single_loan import Instalment, SingleLoan, percent, random_start, random_terms
 
 AMORTISATIONS = ("equal_principal", "interest_only", "equal_instalment")
@@ -98,12 +98,12 @@ def schedule_with_rate_change(loan: SingleLoan, dates: list[date], change: RateC
 
 def check_advance(loan: SingleLoan, rows: list[Instalment], credit: int) -> None:
     """Checks that an advance payment covers the next instalments, each with its interest before its principal."""
-    for row, right in zip(loan.view()["instalments"][-len(rows) :], rows, strict=True):
-        interest = min(credit, right.interest - right.subsidy)
-        principal = min(credit - interest, right.principal)
+    for row, instalment in zip(loan.view()["instalments"][-len(rows) :], rows, strict=True):
+        interest = min(credit, instalment.interest - instalment.subsidy)
+        principal = min(credit - interest, instalment.principal)
         credit -= interest + principal
         found = {part: int(amount) for part, amount in row["paid"].items()}
-        same(f"paid in advance for {right.due_on}", found, {"interest": interest, "principal": principal})
+        assert_equal(f"paid in advance for {instalment.due_on}", found, {"interest": interest, "principal": principal})
 
 
 def rate_change_after_advance(fen: str, rng: random.Random) -> None:

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any
 
 import tomllib
-from books import Books, Wrong, same
 from deposit_model import DAY, rounded
 from lending import CLASSES, PARTS, Loan
+from session import Mismatch, Session, assert_equal
 
 YUAN = 156
 CASH = 2
@@ -87,13 +87,13 @@ class Shares:
 
     share: Fraction
 
-    def theirs(self, total: int) -> int:
-        """The funder's part."""
+    def funder_part(self, total: int) -> int:
+        """Returns the funder's part."""
         return int(total * self.share)
 
     def own(self, total: int) -> int:
-        """The bank's part."""
-        return total - self.theirs(total)
+        """Returns the bank's part."""
+        return total - self.funder_part(total)
 
 
 class Portfolio:
@@ -107,7 +107,7 @@ class Portfolio:
         funders = self.terms.get("funders", [])
         self.shares = Shares(Fraction(funders[0]["share"]) / 100 if funders else Fraction(0))
         self.loans: list[Loan] = []
-        self.purses: dict[int, int] = {}
+        self.account_balances: dict[int, int] = {}
         """The balances of the borrowers' accounts."""
         self.event = 1000
         self.transfer = 0
@@ -117,14 +117,14 @@ class Portfolio:
         self.event += 1
         return self.event
 
-    def open(self, books: Books) -> None:
+    def open(self, session: Session) -> None:
         """Creates the product, the bank's cash account, and funded borrowers with their loans."""
-        books.must("put_product", **self.terms)
-        books.must("create_accounts", events=[{"id": CASH, "ledger": YUAN, "code": 1001}])
+        session.submit_ok("put_product", **self.terms)
+        session.submit_ok("create_accounts", events=[{"id": CASH, "ledger": YUAN, "code": 1001}])
         for number in range(self.rng.randrange(1, 4)):
-            self.lend(books, number)
+            self.lend(session, number)
 
-    def lend(self, books: Books, number: int) -> None:
+    def lend(self, session: Session, number: int) -> None:
         """Disburses one loan within the product's limits."""
         terms, rng = self.terms, self.rng
         account, low = 7 + number << 64, int(terms.get("amount_min", 10_000))
@@ -142,160 +142,166 @@ class Portfolio:
         if "periods" not in terms:
             stated["periods"] = periods
         flags = ["debits_must_not_exceed_credits"]
-        books.must("create_accounts", events=[{"id": account, "ledger": YUAN, "code": 2001, "flags": flags}])
-        about = {"product_id": terms["id"], "account_id": account, "effective_on": str(self.first)}
-        books.must("disburse", id=self.number(), loan_id=number + 5, amount=str(amount), **about, **stated)
+        session.submit_ok("create_accounts", events=[{"id": account, "ledger": YUAN, "code": 2001, "flags": flags}])
+        fields = {"product_id": terms["id"], "account_id": account, "effective_on": str(self.first)}
+        session.submit_ok("disburse", id=self.number(), loan_id=number + 5, amount=str(amount), **fields, **stated)
         self.loans.append(Loan(terms, number + 5, account, amount, rate, periods, self.first))
-        self.purses[account] = amount
-        self.move(books, CASH, account, 1 if terms.get("auto_debit") else amount * 3)
+        self.account_balances[account] = amount
+        self.move(session, CASH, account, 1 if terms.get("auto_debit") else amount * 3)
 
-    def move(self, books: Books, payer: int, payee: int, amount: int) -> None:
+    def move(self, session: Session, payer: int, payee: int, amount: int) -> None:
         """Posts a client's transfer."""
         self.transfer += 1
         for account, sum_ in ((payer, -amount), (payee, amount)):
-            self.purses[account] = self.purses.get(account, 0) + sum_
+            self.account_balances[account] = self.account_balances.get(account, 0) + sum_
         event = {"id": self.transfer, "debit_account_id": payer, "credit_account_id": payee, "amount": str(amount)}
-        books.must("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
+        session.submit_ok("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
 
-    def next_action(self, books: Books, loan: Loan, day: date) -> None:
+    def next_action(self, session: Session, loan: Loan, day: date) -> None:
         """Performs the day's action of the borrower or the bank on a loan."""
         before, spent = copy.deepcopy(loan), 0
         event = {"id": self.number(), "loan_id": loan.number, "effective_on": str(day)}
         due, all_owed = loan.due_by(day), loan.due_by(date.max)
-        way = self.rng.random()
+        chance = self.rng.random()
         if loan.lost is not None:
             amount = self.rng.randrange(1, max(2, sum(loan.lost.values()) // 5))
             if loan.recovered + amount > sum(loan.lost.values()):
                 return
-            if amount > self.purses[loan.account]:
-                self.move(books, CASH, loan.account, amount)
-            books.must("recover", **event, amount=str(amount))
+            if amount > self.account_balances[loan.account]:
+                self.move(session, CASH, loan.account, amount)
+            session.submit_ok("recover", **event, amount=str(amount))
             spent = amount
             loan.recovered += amount
         elif loan.overpaid:
-            books.must("refund", **event, amount=str(loan.overpaid))
+            session.submit_ok("refund", **event, amount=str(loan.overpaid))
             spent, loan.overpaid = -loan.overpaid, 0
         elif all_owed == 0:
             return
-        elif way < 0.65:
+        elif chance < 0.65:
             amounts = [due, due, due, self.rng.randrange(1, max(2, all_owed)), min(all_owed, due + self.rng.randrange(1000))]
             if (amount := self.rng.choice(amounts)) == 0:
                 return
-            if amount > self.purses[loan.account]:
-                self.move(books, CASH, loan.account, amount)
-            books.must("repay", **event, amount=str(amount))
+            if amount > self.account_balances[loan.account]:
+                self.move(session, CASH, loan.account, amount)
+            session.submit_ok("repay", **event, amount=str(amount))
             spent = amount
             loan.hold(day)
-            loan.repays(amount, day)
-        elif way < 0.72:
+            loan.repay(amount, day)
+        elif chance < 0.72:
             kind = self.rng.choice(["fee", "penalty"])
             if day > loan.rows[-1].due_on:
                 return
             amount = self.rng.randrange(1, 5000)
-            books.must("charge", **event, kind=kind, amount=str(amount), due_on=str(day))
+            session.submit_ok("charge", **event, kind=kind, amount=str(amount), due_on=str(day))
             loan.hold(day)
             loan.charge({"fee": "fees", "penalty": "penalties"}[kind], amount, day)
-        elif way < 0.78 and loan.owed("penalties"):
+        elif chance < 0.78 and loan.owed("penalties"):
             amount = self.rng.randrange(1, loan.owed("penalties") + 1)
-            books.must("waive", **event, kind="penalty", amount=str(amount))
+            session.submit_ok("waive", **event, kind="penalty", amount=str(amount))
             loan.hold(day)
             loan.waive("penalties", amount, day)
         elif loan.sold is not None:
             return
-        elif way > 0.97:
-            books.must("write_off", **event)
+        elif chance > 0.97:
+            session.submit_ok("write_off", **event)
             loan.hold(day)
-            loan.give_up(day)
-        elif way > 0.95 and "funders" not in self.terms:
-            books.must("sell", **event, owner=77)
+            loan.write_off(day)
+        elif chance > 0.95 and "funders" not in self.terms:
+            session.submit_ok("sell", **event, owner=77)
             self.sell(loan, day)
-        elif way > 0.9 and self.is_clean(loan, day) and self.terms.get("prepayment") in ("smaller_instalments", "shorten_term"):
+        elif (
+            chance > 0.9 and self.is_clean(loan, day) and self.terms.get("prepayment") in ("smaller_instalments", "shorten_term")
+        ):
             spent = self.rng.randrange(loan.owed("principal") // 4, loan.owed("principal") // 2)
-            if spent > self.purses[loan.account]:
-                self.move(books, CASH, loan.account, spent)
-            books.must("prepay", **event, amount=str(spent))
-            (told,) = books.ask("lookup_loans", ids=[str(loan.number)])
-            if wrong := loan.takes_up(told["instalments"], spent, day):
-                raise Wrong(f"{day}, loan {loan.number}, {spent} prepaid: {wrong}; {self.terms}")
-        elif way > 0.87 and self.is_clean(loan, day) and self.follows_days():
-            self.defer(books, loan, day, event)
-        elif way > 0.82 and not any(sum(row.paid.values()) for row in loan.rows if row.due_on > day):
-            spent = loan.settles(day)
-            if spent > self.purses[loan.account]:
-                self.move(books, CASH, loan.account, spent)
-            books.must("prepay", **event, amount=str(spent))
+            if spent > self.account_balances[loan.account]:
+                self.move(session, CASH, loan.account, spent)
+            session.submit_ok("prepay", **event, amount=str(spent))
+            (reported,) = session.execute("lookup_loans", ids=[str(loan.number)])
+            if mismatch := loan.adopt_schedule(reported["instalments"], spent, day):
+                raise Mismatch(f"{day}, loan {loan.number}, {spent} prepaid: {mismatch}; {self.terms}")
+        elif chance > 0.87 and self.is_clean(loan, day) and self.follows_days():
+            self.defer(session, loan, day, event)
+        elif chance > 0.82 and not any(sum(row.paid.values()) for row in loan.rows if row.due_on > day):
+            spent = loan.settle(day)
+            if spent > self.account_balances[loan.account]:
+                self.move(session, CASH, loan.account, spent)
+            session.submit_ok("prepay", **event, amount=str(spent))
         else:
             return
         if self.rng.random() < 0.1:
-            books.must("reverse", id=self.number(), loan_id=loan.number, effective_on=str(day), event_id=event["id"])
+            session.submit_ok("reverse", id=self.number(), loan_id=loan.number, effective_on=str(day), event_id=event["id"])
             self.loans[self.loans.index(loan)], spent = before, 0
-        self.purses[loan.account] -= spent
+        self.account_balances[loan.account] -= spent
 
     def follows_days(self) -> bool:
         """Returns whether interest depends on the due date. `by_day.py` covers bullet loans with varying days."""
         return bool(self.terms["interest_accrual"] == "daily" and self.terms["amortisation"] != "bullet")
 
-    def defer(self, books: Books, loan: Loan, day: date, event: dict[str, Any]) -> None:
+    def defer(self, session: Session, loan: Loan, day: date, event: dict[str, Any]) -> None:
         """Moves the next due date. Interest follows the number of days."""
         due_on = next(row.due_on for row in loan.rows if row.due_on > day)
-        books.must("reschedule", **event, **{"from": str(due_on), "to": str(due_on + self.rng.randrange(1, 10) * DAY)})
-        (told,) = books.ask("lookup_loans", ids=[str(loan.number)])
-        if wrong := loan.takes_up(told["instalments"], 0, day):
-            raise Wrong(f"{day}, loan {loan.number}, due on {due_on} and later: {wrong}; {self.terms}")
+        session.submit_ok("reschedule", **event, **{"from": str(due_on), "to": str(due_on + self.rng.randrange(1, 10) * DAY)})
+        (reported,) = session.execute("lookup_loans", ids=[str(loan.number)])
+        if mismatch := loan.adopt_schedule(reported["instalments"], 0, day):
+            raise Mismatch(f"{day}, loan {loan.number}, due on {due_on} and later: {mismatch}; {self.terms}")
 
     def is_clean(self, loan: Loan, day: date) -> bool:
         """Returns whether nothing is past due or prepaid, and no instalment is due on the day."""
-        is_quiet = loan.due_by(day) == 0 and all(row.due_on != day for row in loan.rows)
-        return is_quiet and day > self.first and not any(sum(row.paid.values()) for row in loan.rows if row.due_on > day)
+        is_current = loan.due_by(day) == 0 and all(row.due_on != day for row in loan.rows)
+        return is_current and day > self.first and not any(sum(row.paid.values()) for row in loan.rows if row.due_on > day)
 
     def sell(self, loan: Loan, day: date) -> None:
         """Sells a loan. The buyer owes what the borrower does, including interest accrued before the sale."""
-        bears, factor, ahead = loan.accrued(day)
-        is_fixed = bears and self.terms["amortisation"] == "bullet"
-        earned = loan.earned(loan.rows[-1], day) if is_fixed else bears * factor
+        interest_base, factor, ahead = loan.accrued(day)
+        is_fixed = interest_base and self.terms["amortisation"] == "bullet"
+        earned = loan.earned(loan.rows[-1], day) if is_fixed else interest_base * factor
         charged = [sum(row.due[part] for row in loan.rows) for part in ("fees", "penalties")]
         loan.sold = (loan.recognised(day) + rounded(earned - ahead, "half_even"), charged[0], charged[1])
 
-    def ends_day(self, day: date) -> None:
+    def close_day(self, day: date) -> None:
         """Models day-end: collects due amounts by automatic debit, and ages arrears."""
         for loan in self.loans:
             if self.terms.get("auto_debit") and loan.lost is None:
-                amount = min(self.purses[loan.account], loan.due_by(day))
-                self.purses[loan.account] -= amount
+                amount = min(self.account_balances[loan.account], loan.due_by(day))
+                self.account_balances[loan.account] -= amount
                 if amount:
                     loan.hold(day)
-                loan.pays(amount, day)
-            loan.ages_to(day + DAY)
+                loan.pay(amount, day)
+            loan.age_to(day + DAY)
 
-    def compare(self, books: Books, day: date) -> None:
+    def compare(self, session: Session, day: date) -> None:
         """Compares the ledger with the model at the start of the business date."""
-        told = books.ask("lookup_loans", ids=[str(loan.number) for loan in self.loans])
-        for loan, one in zip(self.loans, told, strict=True):
+        reported = session.execute("lookup_loans", ids=[str(loan.number) for loan in self.loans])
+        for loan, one in zip(self.loans, reported, strict=True):
             if loan.lost is not None:
                 continue
-            right: dict[str, Any] = {part: loan.owed(part) for part in PARTS}
-            right |= {"late": loan.days_past_due(day), "class": CLASSES[loan.class_of(day)], "overpaid": loan.overpaid}
+            expected: dict[str, Any] = {part: loan.owed(part) for part in PARTS}
+            expected |= {"late": loan.days_past_due(day), "class": CLASSES[loan.class_of(day)], "overpaid": loan.overpaid}
             found = {part: int(one["balances"][part]) for part in PARTS}
             found |= {"late": one["days_past_due"], "class": one["class"], "overpaid": int(one["overpaid"])}
-            same(f"{day}, loan {loan.number} of {loan.amount} at {loan.rate} in {loan.periods}, {self.terms}", found, right)
-        sums = books.sums(YUAN)
-        found, right = {name: sums.get(code, 0) for name, code in CODES.items()}, self.position(day)
+            assert_equal(
+                f"{day}, loan {loan.number} of {loan.amount} at {loan.rate} in {loan.periods}, {self.terms}", found, expected
+            )
+        totals = session.totals(YUAN)
+        found, expected = {name: totals.get(code, 0) for name, code in CODES.items()}, self.position(day)
         # Interest between two bills can be derived from the rate or from the bill, which differ by at most one minor unit per
         # loan.
-        if 0 < abs(off := found["accrued"] - right["accrued"]) <= len(self.loans):
-            right["accrued"] += off
-            right["interest income"] -= off
-        same(f"{day}, {self.terms}", found, right)
+        if 0 < abs(difference := found["accrued"] - expected["accrued"]) <= len(self.loans):
+            expected["accrued"] += difference
+            expected["interest income"] -= difference
+        assert_equal(f"{day}, {self.terms}", found, expected)
 
     def position(self, day: date) -> dict[str, int]:
         """Returns the expected balance of every account, with credits positive."""
         total, exact = dict.fromkeys(CODES, 0), Fraction(0)
         for loan in self.loans:
-            for name, amount in (self.given_up(loan) if loan.lost is not None else self.alive(loan, day)).items():
+            for name, amount in (
+                self.written_off_balances(loan) if loan.lost is not None else self.outstanding_balances(loan, day)
+            ).items():
                 total[name] += amount
-            bears, factor, ahead = loan.accrued(day)
+            interest_base, factor, ahead = loan.accrued(day)
             known = loan.recognised(day)
-            exact += self.shares.own(bears) * factor - (self.shares.own(known) - self.shares.own(known - ahead))
+            exact += self.shares.own(interest_base) * factor - (self.shares.own(known) - self.shares.own(known - ahead))
         accrued = rounded(exact, "half_even")
         total["accrued"] -= accrued
         total["interest income"] += accrued
@@ -307,18 +313,18 @@ class Portfolio:
         own = [self.shares.own(sum_) for sum_ in (collected, collected + waived, collected + waived + unpaid)]
         return own[0], own[1] - own[0], own[2] - own[1]
 
-    def alive(self, loan: Loan, day: date) -> dict[str, int]:
+    def outstanding_balances(self, loan: Loan, day: date) -> dict[str, int]:
         """Returns the expected balances for an outstanding loan."""
         unpaid, principal = loan.owed("interest", day), loan.owed("principal")
         waived = sum(row.waived["interest"] for row in loan.rows)
         collected = loan.recognised(day) - waived - unpaid
-        came, forgiven, receivable = self.interest(loan, collected, unpaid)
+        paid_share, waived_share, receivable = self.interest(loan, collected, unpaid)
         charged = {part: sum(row.due[part] for row in loan.rows) for part in ("fees", "penalties")}
-        gone = sum(row.waived[part] for row in loan.rows for part in ("fees", "penalties"))
+        waived_charges = sum(row.waived[part] for row in loan.rows for part in ("fees", "penalties"))
         own = self.shares.own(principal)
         rate = Fraction(self.terms.get("provisioning", {}).get(CLASSES[loan.class_of(day)], 0)) / 100
         provision = rounded(own * rate, "up")
-        gone -= loan.waived_in_suspense
+        waived_charges -= loan.waived_in_suspense
         billed, held_penalties = collected + waived + unpaid, loan.suspended("penalties", day)
         held = self.shares.own(billed) - self.shares.own(billed - loan.suspended("interest", day))
         if loan.sold is not None:
@@ -329,7 +335,7 @@ class Portfolio:
                 "interest income": interest,
                 "fee income": fees,
                 "penalty income": penalties - loan.waived_in_suspense,
-                "waived": -forgiven - gone,
+                "waived": -waived_share - waived_charges,
                 "sold": since - assets,
                 "overpaid": loan.overpaid,
                 "subsidy": -sum(row.subsidised for row in loan.rows if row.due_on <= day),
@@ -339,46 +345,54 @@ class Portfolio:
             "interest receivable": -receivable,
             "fee receivable": -loan.owed("fees"),
             "penalty receivable": -loan.owed("penalties"),
-            "interest income": came + forgiven + receivable - held,
+            "interest income": paid_share + waived_share + receivable - held,
             "fee income": charged["fees"],
             "penalty income": charged["penalties"] - held_penalties - loan.waived_in_suspense,
             "suspense": held + held_penalties,
-            "waived": -forgiven - gone,
+            "waived": -waived_share - waived_charges,
             "overpaid": loan.overpaid,
             "provision expense": -provision,
             "provision": provision,
-            "funder": self.shares.theirs(collected) - self.shares.theirs(principal),
+            "funder": self.shares.funder_part(collected) - self.shares.funder_part(principal),
             "subsidy": -sum(row.subsidised for row in loan.rows if row.due_on <= day),
         }
 
-    def given_up(self, loan: Loan) -> dict[str, int]:
+    def written_off_balances(self, loan: Loan) -> dict[str, int]:
         """Returns the expected balances for a written-off loan: the shares of the loss and of recoveries."""
         assert loan.lost is not None
         shares, lost = self.shares, {part: loan.lost[part] - loan.cancelled[part] for part in PARTS}
         waived = sum(row.waived["interest"] for row in loan.rows)
         collected = loan.interest_billed - waived - loan.lost["interest"]
-        came, forgiven, unpaid = self.interest(loan, collected, lost["interest"])
+        paid_share, waived_share, unpaid = self.interest(loan, collected, lost["interest"])
         shared = lost["principal"] + lost["interest"]
-        back = min(loan.recovered, loan.lost["principal"] + loan.lost["interest"])
+        recovered = min(loan.recovered, loan.lost["principal"] + loan.lost["interest"])
         never_income = loan.cancelled["penalties"] + loan.waived_in_suspense
-        good, good_shared = self.made_good(sum(lost.values()) - loan.recovered), self.made_good(shared - back)
+        compensation, shared_compensation = (
+            self.compensated(sum(lost.values()) - loan.recovered),
+            self.compensated(shared - recovered),
+        )
         own_loss = shares.own(lost["principal"]) + unpaid + lost["fees"] + lost["penalties"]
-        gone = sum(row.waived[part] for row in loan.rows for part in ("fees", "penalties"))
-        funder = shares.theirs(collected) + shares.theirs(back) + shares.theirs(good_shared) - shares.theirs(lost["principal"])
+        waived_charges = sum(row.waived[part] for row in loan.rows for part in ("fees", "penalties"))
+        funder = (
+            shares.funder_part(collected)
+            + shares.funder_part(recovered)
+            + shares.funder_part(shared_compensation)
+            - shares.funder_part(lost["principal"])
+        )
         return {
-            "interest income": came + forgiven + unpaid,
+            "interest income": paid_share + waived_share + unpaid,
             "fee income": sum(row.due["fees"] for row in loan.rows),
             "penalty income": sum(row.due["penalties"] for row in loan.rows) - never_income,
-            "waived": -forgiven - gone + loan.waived_in_suspense,
-            "written off": -own_loss + good - shares.theirs(good_shared),
-            "recovery": loan.recovered - shares.theirs(back),
+            "waived": -waived_share - waived_charges + loan.waived_in_suspense,
+            "written off": -own_loss + compensation - shares.funder_part(shared_compensation),
+            "recovery": loan.recovered - shares.funder_part(recovered),
             "overpaid": loan.overpaid,
             "funder": funder,
-            "compensation": -good,
-            "subsidy": -sum(row.subsidised for row in loan.rows if row.due_on <= (loan.given_up_on or date.min)),
+            "compensation": -compensation,
+            "subsidy": -sum(row.subsidised for row in loan.rows if row.due_on <= (loan.written_off_on or date.min)),
         }
 
-    def made_good(self, loss: int) -> int:
+    def compensated(self, loss: int) -> int:
         """Returns the part of a loss that a guarantor pays."""
         compensation = self.terms.get("compensation")
         if compensation is None:
@@ -388,43 +402,45 @@ class Portfolio:
 
     def run(self) -> None:
         """Runs until every loan is repaid or written off, and all parties have settled."""
-        books = Books.of_a_life(self.fen, self.rng, YUAN)
+        session = Session.for_scenario(self.fen, self.rng, YUAN)
         try:
-            self.open(books)
+            self.open(session)
             day, last = self.first, max(loan.rows[-1].due_on for loan in self.loans) + 60 * DAY
             while day < min(last, self.first + 600 * DAY):
                 for loan in list(self.loans):
                     is_due = any(row.due_on == day for row in loan.rows)
                     if self.rng.random() < (0.6 if is_due else 0.03):
-                        self.next_action(books, loan, day)
-                books.ends_day(day)
-                self.ends_day(day)
+                        self.next_action(session, loan, day)
+                session.close_day(day)
+                self.close_day(day)
                 day += DAY
-                self.compare(books, day)
-            self.settle(books, day)
-            books.must_be_the_same_in_leaps(YUAN)
+                self.compare(session, day)
+            self.settle(session, day)
+            session.check_batched_day_ends(YUAN)
         finally:
-            books.close()
+            session.close()
 
-    def settle(self, books: Books, day: date) -> None:
+    def settle(self, session: Session, day: date) -> None:
         """Settles the balances with all external parties."""
         for loan in self.loans:
             if loan.lost is None and (rest := loan.due_by(date.max)):
                 event = {"id": self.number(), "loan_id": loan.number, "effective_on": str(day)}
                 if loan.rows[-1].due_on > day:
                     return
-                self.move(books, CASH, loan.account, rest)
-                books.must("repay", **event, amount=str(rest))
+                self.move(session, CASH, loan.account, rest)
+                session.submit_ok("repay", **event, amount=str(rest))
             if loan.overpaid:
-                books.must("refund", id=self.number(), loan_id=loan.number, effective_on=str(day), amount=str(loan.overpaid))
-        books.must("day_end", through=str(day))
-        for account in books.ask("query_accounts", filter={"ledger": YUAN, "limit": 500}):
+                session.submit_ok(
+                    "refund", id=self.number(), loan_id=loan.number, effective_on=str(day), amount=str(loan.overpaid)
+                )
+        session.submit_ok("day_end", through=str(day))
+        for account in session.execute("query_accounts", filter={"ledger": YUAN, "limit": 500}):
             net = int(account["credits_posted"]) - int(account["debits_posted"])
             name = next((name for name, code in CODES.items() if code == account["code"]), None)
             if name in PARTIES and net:
                 ends = (int(account["id"]), CASH) if net > 0 else (CASH, int(account["id"]))
-                self.move(books, *ends, abs(net))
-        standing = {code: sum_ for code, sum_ in books.sums(YUAN).items() if sum_ and code > 8999}
-        left = {name: standing[code] for name, code in CODES.items() if code in standing and name not in RESULT}
+                self.move(session, *ends, abs(net))
+        nonzero = {code: sum_ for code, sum_ in session.totals(YUAN).items() if sum_ and code > 8999}
+        left = {name: nonzero[code] for name, code in CODES.items() if code in nonzero and name not in RESULT}
         if left:
-            raise Wrong(f"{day}: fully paid, but {left} remains; {self.terms}")
+            raise Mismatch(f"{day}: fully paid, but {left} remains; {self.terms}")

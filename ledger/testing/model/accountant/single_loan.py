@@ -10,10 +10,10 @@ from datetime import date
 from fractions import Fraction
 from typing import Any
 
-from books import Books, Wrong, same
 from by_day import ACCOUNT, LOAN
 from deposit_model import DAY, rounded
 from portfolio import CODES, YUAN
+from session import Mismatch, Session, assert_equal
 
 
 @dataclass
@@ -56,8 +56,8 @@ def random_terms(rng: random.Random, **overrides: Any) -> dict[str, Any]:
 class SingleLoan:
     """A loan with a random amount and rate. Events are dated on the business date, `day`."""
 
-    def __init__(self, books: Books, rng: random.Random, terms: dict[str, Any], start: date) -> None:
-        self.books, self.terms = books, terms
+    def __init__(self, session: Session, rng: random.Random, terms: dict[str, Any], start: date) -> None:
+        self.session, self.terms = session, terms
         self.start = self.day = start
         self.amount = rng.randrange(1_000_000, 30_000_000)
         self.rate = Fraction(rng.randrange(400, 1200), 10_000)
@@ -69,24 +69,24 @@ class SingleLoan:
     @contextmanager
     def open(cls, fen: str, rng: random.Random, terms: dict[str, Any], start: date) -> Iterator[SingleLoan]:
         """Registers the product in a new ledger. A failure is reported with the events that led to it."""
-        loan = cls(Books(fen), rng, terms, start)
+        loan = cls(Session(fen), rng, terms, start)
         try:
-            loan.books.must("put_product", **terms)
-            loan.books.must("create_accounts", events=[{"id": ACCOUNT, "ledger": YUAN, "code": 2001}])
+            loan.session.submit_ok("put_product", **terms)
+            loan.session.submit_ok("create_accounts", events=[{"id": ACCOUNT, "ledger": YUAN, "code": 2001}])
             yield loan
-        except Wrong as wrong:
-            raise Wrong(f"{loan.day}: {wrong}; {loan.trace}, {terms}") from None
+        except Mismatch as mismatch:
+            raise Mismatch(f"{loan.day}: {mismatch}; {loan.trace}, {terms}") from None
         finally:
-            loan.books.close()
+            loan.session.close()
 
     def post(self, op: str, status: str = "created", **fields: Any) -> None:
         """Sends an event and checks its status. A rejected event must change neither the loan nor any balance."""
         before = None if status == "created" else self.snapshot()
         self.trace.append(f"{self.day} {op} {fields}")
-        found = self.books.does(op, id=1000 + len(self.trace), loan_id=LOAN, effective_on=str(self.day), **fields)
-        same(op, {"status": found}, {"status": status})
+        found = self.session.submit(op, id=1000 + len(self.trace), loan_id=LOAN, effective_on=str(self.day), **fields)
+        assert_equal(op, {"status": found}, {"status": status})
         if before is not None:
-            same(f"after the rejected {op}", self.snapshot(), before)
+            assert_equal(f"after the rejected {op}", self.snapshot(), before)
 
     def draw(self, status: str = "created", **fields: Any) -> None:
         """Disburses `amount`."""
@@ -99,23 +99,23 @@ class SingleLoan:
     def advance_to(self, day: date) -> None:
         """Closes all days before `day`."""
         if day > self.day:
-            self.books.ends_day(day - DAY)
+            self.session.close_day(day - DAY)
             self.day = day
 
     def view(self) -> dict[str, Any]:
         """Returns the loan as the ledger reports it."""
-        view: dict[str, Any] = self.books.ask("lookup_loans", ids=[str(LOAN)])[0]
+        view: dict[str, Any] = self.session.execute("lookup_loans", ids=[str(LOAN)])[0]
         return view
 
     def balances(self) -> dict[str, int]:
         """Returns the balances of the control accounts by name, with credits positive."""
-        sums = self.books.sums(YUAN)
-        return {name: sums.get(code, 0) for name, code in CODES.items()}
+        totals = self.session.totals(YUAN)
+        return {name: totals.get(code, 0) for name, code in CODES.items()}
 
     def snapshot(self) -> dict[str, Any]:
         """Returns the loan, if it exists, and all non-zero balances."""
-        balances = {account: balance for account, balance in self.books.balances(YUAN).items() if balance}
-        return {"loans": self.books.ask("lookup_loans", ids=[str(LOAN)]), "balances": balances}
+        balances = {account: balance for account, balance in self.session.balances(YUAN).items() if balance}
+        return {"loans": self.session.execute("lookup_loans", ids=[str(LOAN)]), "balances": balances}
 
     def round(self, amount: Fraction) -> int:
         """Rounds to the minor unit by the product's rule."""
@@ -147,11 +147,11 @@ class SingleLoan:
     def check_schedule(self, expected: Sequence[Instalment]) -> None:
         """Compares the date and the amounts of each instalment."""
         rows = self.view()["instalments"]
-        same("schedule", {"dates": [row["due_on"] for row in rows]}, {"dates": [str(row.due_on) for row in expected]})
-        for row, right in zip(rows, expected, strict=True):
+        assert_equal("schedule", {"dates": [row["due_on"] for row in rows]}, {"dates": [str(row.due_on) for row in expected]})
+        for row, instalment in zip(rows, expected, strict=True):
             found = {part: int(row["due"][part]) for part in ("principal", "interest")} | {"subsidy": int(row["subsidised"])}
-            amounts = {"principal": right.principal, "interest": right.interest, "subsidy": right.subsidy}
-            same(f"instalment of {right.due_on}", found, amounts)
+            amounts = {"principal": instalment.principal, "interest": instalment.interest, "subsidy": instalment.subsidy}
+            assert_equal(f"instalment of {instalment.due_on}", found, amounts)
 
     def repay_on_time(self, rows: Sequence[Instalment], credit: int = 0) -> None:
         """Pays each instalment on its due date. The first `credit` of them has been paid in advance."""
@@ -166,7 +166,7 @@ class SingleLoan:
         """Closes the day. The loan must be repaid, and only its income and the subsidy receivable may remain."""
         self.advance_to(self.day + DAY)
         expected = dict.fromkeys(CODES, 0) | {"interest income": interest, "penalty income": penalties, "subsidy": -subsidy}
-        same("after the last payment", self.balances() | {"state": self.view()["state"]}, expected | {"state": "closed"})
+        assert_equal("after the last payment", self.balances() | {"state": self.view()["state"]}, expected | {"state": "closed"})
 
 
 def percent(rate: Fraction) -> str:

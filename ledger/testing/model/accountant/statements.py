@@ -12,7 +12,7 @@ from typing import Any
 
 CHART = Path(__file__).parents[4] / "ops/examples/gl/small-bank.toml"
 CUSTOMERS, OVERDRAFTS = "2000", "1330"
-PLACES = {
+BALANCE_SHEET = {
     "1000": [1001],
     "1300": [9000],
     "1310": [9054, 9026, 9001, 9002, 9003],
@@ -24,8 +24,8 @@ PLACES = {
     "2200": [9016],
     "2800": [9052, 9011, 9007],
 }
-"""Where each code of an account has its place in the balance sheet."""
-RESULT = {
+"""The account codes that map to each chart account of the balance sheet."""
+INCOME_STATEMENT = {
     "4000": [9051, 9056, 9004, 9006],
     "4100": [9055, 9005],
     "4300": [9010],
@@ -33,45 +33,45 @@ RESULT = {
     "5000": [9050],
     "5100": [9012, 9009, 9008],
 }
-"""And in the income statement."""
-Figures = dict[str, int]
+"""The account codes that map to each chart account of the income statement."""
+Amounts = dict[str, int]
 
 
-class WrongStatement(Exception):
+class StatementMismatch(Exception):
     """A statement differs from the account balances."""
 
 
-def told(figures: list[dict[str, str]]) -> Figures:
+def net_amounts(figures: list[dict[str, str]]) -> Amounts:
     """Returns a statement's non-zero amounts, with credits positive."""
     nets = {one["account"]: int(one["credits"]) - int(one["debits"]) for one in figures}
-    return {place: net for place, net in nets.items() if net}
+    return {account: net for account, net in nets.items() if net}
 
 
-def by_places(nets: list[tuple[int, int]], places: dict[str, list[int]]) -> Figures:
+def by_chart_account(nets: list[tuple[int, int]], mapping: dict[str, list[int]]) -> Amounts:
     """Maps accounts, by code and balance, to chart accounts."""
-    found = {place: sum(net for code, net in nets if code in codes) for place, codes in places.items()}
-    return {place: net for place, net in found.items() if net}
+    found = {account: sum(net for code, net in nets if code in codes) for account, codes in mapping.items()}
+    return {account: net for account, net in found.items() if net}
 
 
-def tool(fen: str, folder: str, *words: str) -> Any:
+def run_gl(fen: str, directory: str, *args: str) -> Any:
     """Runs `fen gl` and returns its output."""
-    command = [fen, "gl", *words, "--json", "--data", folder, "--chart", str(CHART)]
+    command = [fen, "gl", *args, "--json", "--data", directory, "--chart", str(CHART)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise WrongStatement(f"`fen gl {' '.join(words)}`: {done.stderr or done.stdout}")
+        raise StatementMismatch(f"`fen gl {' '.join(args)}`: {done.stderr or done.stdout}")
     return json.loads(done.stdout)
 
 
-def month_of(fen: str, folder: str, last: date, ledger: int) -> tuple[Figures, Figures, int]:
+def month_of(fen: str, directory: str, last: date, ledger: int) -> tuple[Amounts, Amounts, int]:
     """Returns a month's income statement and balance sheet, and the unclosed result."""
-    income = tool(fen, folder, "income", str(last.replace(day=1)), str(last))["statements"]
-    sheets = tool(fen, folder, "balance-sheet", str(last))
+    income = run_gl(fen, directory, "income", str(last.replace(day=1)), str(last))["statements"]
+    sheets = run_gl(fen, directory, "balance-sheet", str(last))
     if not sheets["balanced"]:
-        raise WrongStatement(f"the balance sheet of {last} does not balance")
+        raise StatementMismatch(f"the balance sheet of {last} does not balance")
     earned = [one for statement in income if statement["ledger"] == ledger for one in statement["figures"]]
-    nothing: dict[str, Any] = {"figures": [], "result_not_closed": "0"}
-    sheet = next((sheet for sheet in sheets["sheets"] if sheet["ledger"] == ledger), nothing)
-    return told(earned), told(sheet["figures"]), int(sheet["result_not_closed"])
+    empty: dict[str, Any] = {"figures": [], "result_not_closed": "0"}
+    sheet = next((sheet for sheet in sheets["sheets"] if sheet["ledger"] == ledger), empty)
+    return net_amounts(earned), net_amounts(sheet["figures"]), int(sheet["result_not_closed"])
 
 
 class Statements:
@@ -79,29 +79,29 @@ class Statements:
 
     def __init__(self, fen: str, ledger: int) -> None:
         self.fen, self.ledger = fen, ledger
-        self.months: dict[date, tuple[Figures, Figures, int]] = {}
-        self.result: Figures = {}
+        self.months: dict[date, tuple[Amounts, Amounts, int]] = {}
+        self.result: Amounts = {}
         """Cumulative income and expense at the last month-end."""
 
-    def look(self, folder: str, last: date, accounts: list[dict[str, Any]]) -> None:
+    def check(self, directory: str, last: date, accounts: list[dict[str, Any]]) -> None:
         """Checks the statements at the end of a month against the given accounts."""
         nets = [(one["code"], int(one["credits_posted"]) - int(one["debits_posted"])) for one in accounts]
-        sheet, result = by_places(nets, PLACES), by_places(nets, RESULT)
+        sheet, result = by_chart_account(nets, BALANCE_SHEET), by_chart_account(nets, INCOME_STATEMENT)
         # An overdrawn account is a receivable, and is not netted against other customers' deposits.
-        owed = sum(net for code, net in nets if code in PLACES[CUSTOMERS] and net < 0)
+        owed = sum(net for code, net in nets if code in BALANCE_SHEET[CUSTOMERS] and net < 0)
         sheet |= {CUSTOMERS: sheet.get(CUSTOMERS, 0) - owed, OVERDRAFTS: owed}
-        earned = {place: result.get(place, 0) - self.result.get(place, 0) for place in RESULT}
-        right = tuple({place: net for place, net in one.items() if net} for one in (earned, sheet))
-        found = month_of(self.fen, folder, last, self.ledger)
-        if found != (*right, sum(result.values())):
-            raise WrongStatement(f"{last}: the statements are {found}, expected {right} and {sum(result.values())}")
+        earned = {account: result.get(account, 0) - self.result.get(account, 0) for account in INCOME_STATEMENT}
+        expected = tuple({account: net for account, net in one.items() if net} for one in (earned, sheet))
+        found = month_of(self.fen, directory, last, self.ledger)
+        if found != (*expected, sum(result.values())):
+            raise StatementMismatch(f"{last}: the statements are {found}, expected {expected} and {sum(result.values())}")
         self.months[last], self.result = found, result
 
-    def must_be_the_same(self, folder: str, about: str) -> None:
+    def check_unchanged(self, directory: str, context: str) -> None:
         """Compares the recorded statements with those that a later ledger reports for the same months."""
-        for last, known in self.months.items():
-            if (found := month_of(self.fen, folder, last, self.ledger)) != known:
-                raise WrongStatement(f"{about}, the statements of {last} are {found}, and were {known}")
+        for last, recorded in self.months.items():
+            if (found := month_of(self.fen, directory, last, self.ledger)) != recorded:
+                raise StatementMismatch(f"{context}, the statements of {last} are {found}, and were {recorded}")
 
 
 def ends_month(day: date) -> bool:
