@@ -66,7 +66,7 @@ def seed_of(end_to_end_id: str) -> int | None:
     return int(prefix[1:]) if prefix[:1] == "s" and prefix[1:].isdigit() else None
 
 
-class Lane:
+class SchemeRunner:
     """One scheme: the program, its clearing house, and the seeds that run on them."""
 
     def __init__(self, cluster: Cluster, bank: Interbank, timers: Timers, pool: ThreadPoolExecutor) -> None:

@@ -27,7 +27,7 @@ from pathlib import Path
 import scenario
 import schemas
 from bank import TIMEOUT_SECONDS, Cluster, Failure, Interbank, default_port
-from scenario import Lane
+from scenario import SchemeRunner
 
 # isort: split
 from network import Timers
@@ -52,7 +52,7 @@ class Run:
             self.cluster.set_election_timeout(arguments.election_ms)
         self.validated: Counter[str] = Counter()
         self.kills: Counter[str] = Counter()
-        self.lanes: list[Lane] = []
+        self.runners: list[SchemeRunner] = []
         for index, scheme in enumerate(SCHEMES.values()):
             if scheme.cycle_seconds:
                 scheme = dataclasses.replace(scheme, cycle_seconds=scenario.CYCLE_SECONDS)
@@ -64,54 +64,54 @@ class Run:
             if scheme.is_fednow:
                 bank.use_https()
             bank.start(self.cluster, scenario.profile(scheme.name), 1 if scheme.cycle_seconds else 2, cleanup)
-            self.lanes.append(Lane(self.cluster, bank, self.timers, pool))
+            self.runners.append(SchemeRunner(self.cluster, bank, self.timers, pool))
 
-    def pump(self, what: str, holds: Callable[[], object]) -> None:
+    def pump(self, description: str, condition: Callable[[], object]) -> None:
         """Runs the clearing houses until the condition holds."""
         deadline = time.monotonic() + self.arguments.timeout
         while True:
-            for lane in self.lanes:
-                lane.poll()
+            for runner in self.runners:
+                runner.poll()
             self.timers.run_due()
-            if holds():
+            if condition():
                 return
             if time.monotonic() > deadline:
                 stuck = [
-                    [(it["end_to_end_id"], it["kind"], it["phase"]) for it in itertools.islice(lane.bank.payments("open"), 10)]
-                    for lane in self.lanes
+                    [(it["end_to_end_id"], it["kind"], it["phase"]) for it in itertools.islice(runner.bank.payments("open"), 10)]
+                    for runner in self.runners
                 ]
-                raise Failure(f"timed out waiting until {what}; {len(self.timers.heap)} timers; open: {stuck}")
+                raise Failure(f"timed out waiting until {description}; {len(self.timers.heap)} timers; open: {stuck}")
             time.sleep(0.02)
 
-    def is_quiet(self) -> bool:
+    def is_idle(self) -> bool:
         """Returns whether no message is in flight. Only a message or a timer can start work, so this state lasts."""
-        if self.timers.heap or not all(lane.is_house_idle() for lane in self.lanes):
+        if self.timers.heap or not all(runner.is_house_idle() for runner in self.runners):
             return False
         time.sleep(0.05)
-        received = sum(len(lane.from_bank) for lane in self.lanes)
-        if not all(lane.bank.is_idle() and lane.close_recalls() for lane in self.lanes):
+        received = sum(len(runner.from_bank) for runner in self.runners)
+        if not all(runner.bank.is_idle() and runner.close_recalls() for runner in self.runners):
             return False
-        for lane in self.lanes:
-            lane.poll()
-        return received == sum(len(lane.from_bank) for lane in self.lanes)
+        for runner in self.runners:
+            runner.poll()
+        return received == sum(len(runner.from_bank) for runner in self.runners)
 
     def settle_one_each_way(self) -> None:
         """Retries until each scheme has settled payments in both directions, so that a run cannot pass by rejecting all."""
-        for lane in self.lanes:
-            self.cluster.open_accounts(lane.bank.scheme.currency, {lane.bank.port: 1_000_000})
+        for runner in self.runners:
+            self.cluster.open_accounts(runner.bank.scheme.currency, {runner.bank.port: 1_000_000})
         for attempt in range(50):
-            missing = [lane for lane in self.lanes if len({item.is_from_bank for item in lane.house.settled}) < 2]
+            missing = [runner for runner in self.runners if len({item.is_from_bank for item in runner.house.settled}) < 2]
             if not missing:
                 return
-            for lane in missing:
-                order = lane.bank.order(f"first-{attempt}", lane.bank.port, 1234, lane.house.other_account)
-                lane.later(0, functools.partial(lane.submit, order))
-                lane.house.pay(f"first-in-{attempt}", lane.bank.number(lane.bank.port), 567)
-            self.pump("the first payments have ended", self.is_quiet)
+            for runner in missing:
+                order = runner.bank.order(f"first-{attempt}", runner.bank.port, 1234, runner.house.other_account)
+                runner.later(0, functools.partial(runner.submit, order))
+                runner.house.pay(f"first-in-{attempt}", runner.bank.number(runner.bank.port), 567)
+            self.pump("the first payments have ended", self.is_idle)
         raise Failure("no payment settles, even without faults")
 
-    def kill_program(self, lane: Lane) -> None:
-        lane.bank.kill()
+    def kill_program(self, runner: SchemeRunner) -> None:
+        runner.bank.kill()
         self.kills["program"] += 1
 
     def kill_node(self, node: int) -> None:
@@ -120,38 +120,38 @@ class Run:
 
     def wave(self, numbers: range) -> list[str]:
         rng = random.Random(f"kills {numbers.start}")
-        for index, lane in enumerate(self.lanes):
-            lane.prepare([number for number in numbers if number % len(self.lanes) == index])
-        for lane in self.lanes:
-            lane.schedule(WINDOW_SECONDS)
+        for index, runner in enumerate(self.runners):
+            runner.prepare([number for number in numbers if number % len(self.runners) == index])
+        for runner in self.runners:
+            runner.schedule(WINDOW_SECONDS)
             for start in (0, WINDOW_SECONDS / 2):
-                self.timers.after(start + rng.uniform(0.5, WINDOW_SECONDS / 2 + 1), functools.partial(self.kill_program, lane))
+                self.timers.after(start + rng.uniform(0.5, WINDOW_SECONDS / 2 + 1), functools.partial(self.kill_program, runner))
         self.timers.after(rng.uniform(0.3, 1) * WINDOW_SECONDS, functools.partial(self.kill_node, rng.randint(1, 3)))
         end = time.monotonic() + WINDOW_SECONDS + 2 * scenario.ANSWER_SECONDS
         self.pump("all payments have started", lambda: time.monotonic() > end)
-        for lane in self.lanes:
-            lane.cover_debts()
-        self.pump("nothing is in flight or in doubt", self.is_quiet)
+        for runner in self.runners:
+            runner.cover_debts()
+        self.pump("nothing is in flight or in doubt", self.is_idle)
 
         problems = []
-        for lane in self.lanes:
-            problems += lane.verify() + lane.reconcile(self.pump)
+        for runner in self.runners:
+            problems += runner.verify() + runner.reconcile(self.pump)
             if self.arguments.iso20022:
-                problems += schemas.validate(self.arguments.iso20022 / "xsd", lane.from_bank, self.validated)
-            lane.from_bank.clear()
+                problems += schemas.validate(self.arguments.iso20022 / "xsd", runner.from_bank, self.validated)
+            runner.from_bank.clear()
         return problems
 
     def report(self) -> None:
         paths: Counter[str] = Counter()
-        for lane in self.lanes:
-            for payment in lane.bank.payments("all"):
+        for runner in self.runners:
+            for payment in runner.bank.payments("all"):
                 paths.update(
                     name for name, text in RARE_PATHS.items() if any(text in line["text"] for line in payment["history"])
                 )
         for title, counts in (
-            ("outcomes", sum((lane.outcomes for lane in self.lanes), Counter[str]())),
+            ("outcomes", sum((runner.outcomes for runner in self.runners), Counter[str]())),
             ("payments", paths),
-            ("messages", sum((lane.network.faults for lane in self.lanes), Counter[str]())),
+            ("messages", sum((runner.network.faults for runner in self.runners), Counter[str]())),
             ("kills", self.kills),
             ("valid by xmllint", self.validated),
         ):
