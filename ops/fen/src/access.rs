@@ -65,7 +65,7 @@ struct Grant {
     /// Only for loans of this product. Can be repeated.
     #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     product: Vec<u128>,
-    /// The largest amount without approval by a second person. Needs one --ledger, which gives the currency.
+    /// The largest amount without maker-checker approval. Needs one --ledger, which gives the currency.
     #[arg(long, value_name = "AMOUNT", requires = "ledger")]
     up_to: Option<String>,
     /// The total that the person may move in one day without approval. Needs one --ledger. On a terminal, fen asks for it where --up-to is

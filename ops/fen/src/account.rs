@@ -56,7 +56,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
     let Some(position) = connection.account_position(account_id)? else {
-        return Err(Failure::rejected(translate!("cli-common-account-does-not-exist", account = account_id)));
+        return Err(Failure::not_found(translate!(
+            "cli-common-account-does-not-exist",
+            account = account_id
+        )));
     };
     let filter = AccountFilter {
         account_id,

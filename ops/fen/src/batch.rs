@@ -161,7 +161,7 @@ impl From<ResultFormat> for ReportFormat {
     }
 }
 
-/// Release a file that awaits a second person's approval, or cancel its remaining items.
+/// Release a file that awaits maker-checker approval, or cancel its remaining items.
 #[derive(Args, Debug)]
 struct ReleaseOrCancelArguments {
     /// The file's message id.
@@ -247,7 +247,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn unknown_file(id: &str) -> Failure {
-    Failure::rejected(translate!("cli-batch-no-file-with-message-id-was-submitted", id))
+    Failure::not_found(translate!("cli-batch-no-file-with-message-id-was-submitted", id))
         .with_help(text!("cli-batch-fen-batch-status-lists-submitted-files"))
 }
 
@@ -307,7 +307,8 @@ fn status_failure(status: BatchStatus) -> Failure {
     let failure = Failure::rejected(translate!(
         "cli-batch-not-executed-status",
         status = i18n::rejection_message(status.name()).unwrap_or(status.name())
-    ));
+    ))
+    .with_status(status.name());
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
         return failure.with_help(text!("cli-batch-specify-your-name-with-by"));
     }

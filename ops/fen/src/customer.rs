@@ -243,7 +243,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     // Nodes of an earlier release have no customer file.
     let details = customer_file.lookup_details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
-        return Err(Failure::rejected(translate!("cli-customer-customer-does-not-exist", customer))
+        return Err(Failure::not_found(translate!("cli-customer-customer-does-not-exist", customer))
             .with_help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
     let mut rules = account_agreements(connection.as_ref(), &accounts)?;

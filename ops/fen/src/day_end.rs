@@ -175,8 +175,8 @@ fn confirmation_prompt(through: BusinessDate, today: BusinessDate) -> Option<Str
 /// Returns the error that explains why a day was not closed.
 fn day_end_failure(through: BusinessDate, last: &DayEndReply) -> Failure {
     let (day, business_date) = (format_business_date(through), format_business_date(last.business_date));
-    let status = last.outcome.status.name();
-    let status = i18n::rejection_message(status).unwrap_or(status);
+    let status_name = last.outcome.status.name();
+    let status = i18n::rejection_message(status_name).unwrap_or(status_name);
     if last.outcome.status == LoanStatus::DayMustFollowBusinessDate {
         let ahead = through.get() - last.business_date.get();
         return Failure::rejected(translate!(
@@ -187,9 +187,11 @@ fn day_end_failure(through: BusinessDate, last: &DayEndReply) -> Failure {
             days_at_once_max = DAYS_AT_ONCE_MAX,
             status
         ))
+        .with_status(status_name)
         .with_help(text!("cli-day-end-check-year-if-it-is-correct-close"));
     }
     Failure::rejected(format!("{day}: {status}"))
+        .with_status(status_name)
         .with_help(translate!("cli-day-end-business-date-is-business-date", business_date))
 }
 

@@ -90,7 +90,7 @@ fn show_decision(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, 
     let books = arguments.books.open()?;
     let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
     let Some(found) = recorder.find_decision(&arguments.case)? else {
-        return Err(Failure::rejected(format!("no decision is recorded for case {}", arguments.case)));
+        return Err(Failure::not_found(format!("no decision is recorded for case {}", arguments.case)));
     };
     if json {
         print_stdout(&serialize_json_line(&found)?)?;

@@ -46,6 +46,8 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum DepositCommand {
     /// Create deposit products, or new versions of them.
+    #[command(after_help = "Example:
+  fen deposit product savings.toml --data ./books")]
     Product {
         /// The product files, in TOML.
         #[arg(value_name = "FILE", required = true)]
@@ -54,6 +56,8 @@ enum DepositCommand {
         books: LedgerArguments,
     },
     /// Start paying interest on an account, from today.
+    #[command(after_help = "Example:
+  fen deposit open 1001 --product 201 --data ./books")]
     Open {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -71,6 +75,8 @@ enum DepositCommand {
         books: LedgerArguments,
     },
     /// Post the interest earned so far, and stop paying interest on an account.
+    #[command(after_help = "Example:
+  fen deposit close 1001 --data ./books")]
     Close {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -79,6 +85,8 @@ enum DepositCommand {
         books: LedgerArguments,
     },
     /// Change a transfer's value date. Interest is corrected.
+    #[command(after_help = "Example:
+  fen deposit value 1001 7001 --on 2026-11-03 --data ./books")]
     Value {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -93,8 +101,12 @@ enum DepositCommand {
         books: LedgerArguments,
     },
     /// Sweep an account at the end of each day: money above a ceiling goes to savings, and comes back below a floor.
+    #[command(after_help = "Example:
+  fen deposit sweep 1001 --to 1002 --ceiling 5000.00 --floor 1000.00 --data ./books")]
     Sweep(SweepArguments),
     /// Reactivate a dormant account, so that it can pay again.
+    #[command(after_help = "Example:
+  fen deposit reactivate 1001 --data ./books")]
     Reactivate {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -105,6 +117,8 @@ enum DepositCommand {
     /// Show how an account's interest was calculated: balances, days and rates.
     Interest(crate::interest_breakdown::InterestArguments),
     /// Show an account's deposit terms and interest.
+    #[command(after_help = "Example:
+  fen deposit show 1001 --data ./books")]
     Show {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -282,7 +296,7 @@ fn set_value_date(
 fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
     let Some(deposit) = connection.run_report(report_query::Deposits(vec![id]))?.pop().flatten() else {
-        return Err(Failure::rejected(translate!(
+        return Err(Failure::not_found(translate!(
             "cli-deposit-account-is-not-deposit-account",
             account = print::format_id(account)
         ))

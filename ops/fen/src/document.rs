@@ -47,6 +47,8 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum DocumentCommand {
     /// Write an account's statement.
+    #[command(after_help = "Example:
+  fen document statement 1001 --month 2026-11 --data ./books")]
     Statement {
         /// The account.
         #[arg(value_parser = parse_id_or_iban)]
@@ -57,6 +59,8 @@ enum DocumentCommand {
         to: DocumentTarget,
     },
     /// Write the statements of all customers who had entries in a month, a file for each account.
+    #[command(after_help = "Example:
+  fen document statements --month 2026-11 --folder outbox --data ./books")]
     Statements {
         /// The month.
         #[arg(long, value_name = "YYYY-MM", value_parser = parse_month)]
@@ -75,6 +79,8 @@ enum DocumentCommand {
         look: DocumentOptions,
     },
     /// Write the receipt of a payment.
+    #[command(after_help = "Example:
+  fen document receipt 7001 --data ./books")]
     Receipt {
         /// The payment.
         #[arg(value_parser = parse_id_or_iban)]
@@ -83,6 +89,8 @@ enum DocumentCommand {
         to: DocumentTarget,
     },
     /// Write a loan's schedule, with what was paid of each instalment.
+    #[command(after_help = "Example:
+  fen document schedule 5 --out schedule.csv --data ./books")]
     Schedule {
         /// The loan.
         #[arg(value_parser = parse_id_or_iban)]
@@ -91,6 +99,8 @@ enum DocumentCommand {
         to: DocumentTarget,
     },
     /// Write a reminder letter to an overdue borrower.
+    #[command(after_help = "Example:
+  fen document reminder 5 --data ./books")]
     Reminder {
         /// The loan.
         #[arg(value_parser = parse_id_or_iban)]
@@ -99,6 +109,8 @@ enum DocumentCommand {
         to: DocumentTarget,
     },
     /// Write the notice of a rate: of a loan, or of an account that earns interest.
+    #[command(after_help = "Example:
+  fen document rate --loan 5 --data ./books")]
     Rate {
         /// The account.
         #[arg(value_parser = parse_id_or_iban, required_unless_present = "loan", conflicts_with = "loan")]
@@ -179,10 +191,10 @@ fn document_failure(error: DocumentError) -> Failure {
         DocumentError::Ledger(error) => error.into(),
         DocumentError::Settings(_) => Failure::usage(message),
         DocumentError::Send(_) => Failure::unreachable(message),
-        DocumentError::NotFound(_)
-        | DocumentError::NothingToReport(_)
-        | DocumentError::NoFont(_)
-        | DocumentError::Render(_) => Failure::rejected(message),
+        DocumentError::NotFound(_) => Failure::not_found(message),
+        DocumentError::NothingToReport(_) | DocumentError::NoFont(_) | DocumentError::Render(_) => {
+            Failure::rejected(message)
+        }
     }
 }
 

@@ -55,18 +55,25 @@ pub(crate) struct Failure {
     exit: Exit,
     message: String,
     help: Option<String>,
-    /// The code, if a request to the ledger failed.
+    /// The code, if a request to the ledger failed or a record does not exist.
     code: Option<ErrorCode>,
+    /// The stable name of the status, if the ledger rejected an event.
+    status: Option<Box<str>>,
 }
 
 impl Failure {
     fn new(exit: Exit, message: String) -> Self {
-        Self { exit, message, help: None, code: None }
+        Self { exit, message, help: None, code: None, status: None }
     }
 
     /// Creates a failure for invalid or rejected input.
     pub(crate) fn rejected(message: impl Into<String>) -> Self {
         Self::new(Exit::Rejected, message.into())
+    }
+
+    /// Creates a failure for a record or node that does not exist. The exit code is that of a rejection.
+    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+        Self::rejected(message).with_code(ErrorCode::NotFound)
     }
 
     /// Creates a failure for an invalid command line, configuration or mapping.
@@ -101,13 +108,21 @@ impl Failure {
         Self { code: Some(code), ..self }
     }
 
-    /// Returns the code of the failed request, or `None` if the command itself failed.
+    /// Adds the name of the status that rejected an event. A status such as `product_not_found` also sets the
+    /// code, so that a missing record has the same code whether the command or the ledger detects it.
+    #[must_use]
+    pub(crate) fn with_status(self, status: &str) -> Self {
+        let code = if status.ends_with("not_found") { Some(ErrorCode::NotFound) } else { self.code };
+        Self { code, status: Some(status.into()), ..self }
+    }
+
+    /// Returns the error code, or `None` if only the exit code classifies the failure.
     pub(crate) fn code(&self) -> Option<ErrorCode> {
         self.code
     }
 
-    /// Returns the line that `FEN_JSON_ERRORS` adds to standard error. Without a request's code, the exit code
-    /// is named.
+    /// Returns the line that `FEN_JSON_ERRORS` adds to standard error. Without an error code, the exit code is
+    /// named.
     pub(crate) fn to_json(&self) -> serde_json::Value {
         let by_exit = match self.exit {
             Exit::Done | Exit::Rejected => "rejected",
@@ -118,6 +133,9 @@ impl Failure {
             serde_json::json!({"code": self.code.map_or(by_exit, ErrorCode::name), "reason": self.message});
         if let Some((name, value)) = self.code.and_then(ErrorCode::field) {
             error[name] = value.into();
+        }
+        if let Some(status) = self.status.as_deref() {
+            error["status"] = status.into();
         }
         if let Some(help) = &self.help {
             error["help"] = help.as_str().into();

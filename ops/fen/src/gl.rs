@@ -107,7 +107,12 @@ impl From<AccountingError> for Failure {
         match error {
             AccountingError::Books(error) => error.into(),
             AccountingError::Rejected { message, help } => {
-                Self::rejected(i18n::render(&message)).with_help(i18n::render(&help))
+                let failure = Self::rejected(i18n::render(&message)).with_help(i18n::render(&help));
+                // The argument is the status name, spelled with spaces.
+                match message.argument("status") {
+                    Some(status) => failure.with_status(&status.replace(' ', "_")),
+                    None => failure,
+                }
             }
             AccountingError::Corrupt(_) => {
                 Self::rejected(error.to_string()).with_help(error.help().unwrap_or_default())

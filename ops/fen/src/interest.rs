@@ -60,11 +60,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     })?;
     let (deposit, currency) = deposits::parse_deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let earned = interest(&deposit).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field())).with_help(i18n::terms_remedy(
-            "deposit",
-            status.name(),
-            status.help(),
-        ))
+        Failure::rejected(format!("{}: {status}", status.field()))
+            .with_status(status.name())
+            .with_help(i18n::terms_remedy("deposit", status.name(), status.help()))
     })?;
     let details =
         if arguments.breakdown { calculate_details(&deposit, arguments.daily)? } else { Vec::new() };
@@ -89,11 +87,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 
 fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBreakdown>, Failure> {
     let details = fen_deposits::breakdown(deposit, each_day).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field())).with_help(i18n::terms_remedy(
-            "deposit",
-            status.name(),
-            status.help(),
-        ))
+        Failure::rejected(format!("{}: {status}", status.field()))
+            .with_status(status.name())
+            .with_help(i18n::terms_remedy("deposit", status.name(), status.help()))
     })?;
     Ok(details.unwrap_or_default())
 }

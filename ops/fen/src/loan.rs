@@ -46,6 +46,8 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum LoanSubcommand {
     /// List an account's loans and lines of credit.
+    #[command(after_help = "Example:
+  fen loan list 1001 --data ./books")]
     List {
         /// The borrower's account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -158,7 +160,7 @@ fn missing_loan_error(connection: &dyn Connection, loan: u128) -> Failure {
 }
 
 fn not_found(loan: u128) -> Failure {
-    Failure::rejected(translate!("cli-common-loan-does-not-exist", loan = print::format_id(loan)))
+    Failure::not_found(translate!("cli-common-loan-does-not-exist", loan = print::format_id(loan)))
         .with_help(text!("cli-loan-fen-customer-lists-loans-of-customer"))
 }
 

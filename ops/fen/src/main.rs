@@ -144,7 +144,7 @@ const GLOBAL_OPTIONS_ORDER: usize = 900;
 #[derive(Parser, Debug)]
 #[command(name = "fen", version = VERSION.as_str(), term_width = 0)]
 struct Cli {
-    /// Print the result as JSON.
+    /// Print the result as JSON. With `FEN_JSON_ERRORS=1`, an error is also written to standard error as one line of JSON.
     #[arg(long, global = true, display_order = GLOBAL_OPTIONS_ORDER)]
     json: bool,
     /// With --endpoint: log in with the bearer token in this file. The variable `FEN_TOKEN` can hold the token or the file's name

@@ -30,7 +30,8 @@ pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome,
     }
     let status = &outcome.status;
     let rejection = i18n::rejection_message(status).map_or_else(|| status.replace('_', " "), str::to_owned);
-    let failure = Failure::rejected(translate!("cli-common-rejected-rejection", rejection));
+    let failure =
+        Failure::rejected(translate!("cli-common-rejected-rejection", rejection)).with_status(status);
     let help = i18n::remedy_for_status(status);
     Err(match help {
         Some(help) => failure.with_help(help),
@@ -76,7 +77,7 @@ pub(crate) fn next_step(purpose: &str, command: &str, books: &LedgerArguments) -
 /// Looks up an account that must exist.
 pub(crate) fn require_account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
     connection.account(AccountId::new(id))?.ok_or_else(|| {
-        Failure::rejected(translate!("cli-common-account-does-not-exist", account = print::format_id(id)))
+        Failure::not_found(translate!("cli-common-account-does-not-exist", account = print::format_id(id)))
             .with_help(text!("cli-common-fen-search-accounts-lists-accounts"))
     })
 }

@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(product_id) = arguments.product {
         portfolio.products.retain(|product| product.product_id == product_id);
         if portfolio.products.is_empty() {
-            return Err(Failure::rejected(translate!(
+            return Err(Failure::not_found(translate!(
                 "cli-common-product-does-not-exist",
                 product = product_id
             )));

@@ -188,7 +188,7 @@ fn store_product(
     };
     Ok(match connection.put_product(product).map(|outcome| outcome.status) {
         Ok(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
-        Ok(status) => Err(rejected(status.name()).with_help(i18n::terms_remedy(
+        Ok(status) => Err(rejected(status.name()).with_status(status.name()).with_help(i18n::terms_remedy(
             "product",
             status.name(),
             status.help(),

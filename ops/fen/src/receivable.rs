@@ -39,11 +39,19 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum ReceivableCommand {
+    #[command(after_help = "Example:
+  fen receivable confirm 2001 3001 1000000.00 --due 2026-06-30 --id 8001 --data ./books")]
     Confirm(ConfirmReceivableArguments),
     #[command(alias = "pass")]
+    #[command(after_help = "Example:
+  fen receivable assign 8001 3001 4001 400000.00 --data ./books")]
     Assign(AssignReceivableArguments),
+    #[command(after_help = "Example:
+  fen receivable sell 8001 4001 1 400000.00 --rate 3.6 --data ./books")]
     Sell(SellReceivableArgs),
     /// Show who holds a receivable, and how it changed hands.
+    #[command(after_help = "Example:
+  fen receivable show 8001 --data ./books")]
     Show {
         /// The receivable's id.
         #[arg(value_name = "RECEIVABLE", value_parser = parse_id_or_iban)]
@@ -52,6 +60,8 @@ enum ReceivableCommand {
         books: LedgerArguments,
     },
     /// List the receivables that an account owes, holds or has held.
+    #[command(after_help = "Example:
+  fen receivable list 4001 --data ./books")]
     List {
         /// The account.
         #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
@@ -193,7 +203,7 @@ fn look_up(connection: &dyn Connection, receivable: u128) -> Result<Option<Recei
 
 fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<ReceivableResponse, Failure> {
     look_up(connection, receivable)?.ok_or_else(|| {
-        Failure::rejected(translate!(
+        Failure::not_found(translate!(
             "cli-receivable-receivable-does-not-exist",
             receivable = print::format_id(receivable)
         ))

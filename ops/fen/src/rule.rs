@@ -34,10 +34,16 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum RuleCommand {
+    #[command(after_help = "Example:
+  fen rule set 6001 --payments-max 10 --payment-max 100.00 --data ./books")]
     Set(Box<SetSpendingRuleArguments>),
     /// Remove an account's spending rule.
+    #[command(after_help = "Example:
+  fen rule end 5001 --data ./books")]
     End(AccountArguments),
     /// Show an account's spending rule and holds, and what was spent.
+    #[command(after_help = "Example:
+  fen rule show 5001 --data ./books")]
     Show(AccountArguments),
 }
 
@@ -102,6 +108,8 @@ pub(crate) struct HoldArguments {
 #[derive(Subcommand, Debug)]
 enum HoldCommand {
     /// Hold an amount, or the whole balance.
+    #[command(after_help = "Example:
+  fen hold place 7001 --reference 5 6000.00 --released-by 1001 --data ./books")]
     Place {
         #[command(flatten)]
         one: AccountArguments,
@@ -116,6 +124,8 @@ enum HoldCommand {
         released_by: Vec<u128>,
     },
     /// Release a hold, or record one party's agreement.
+    #[command(after_help = "Example:
+  fen hold release 7001 --reference 5 --by 1001 --data ./books")]
     Release {
         #[command(flatten)]
         one: AccountArguments,

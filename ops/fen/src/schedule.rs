@@ -51,11 +51,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     })?;
     let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let schedule = schedule(&terms).map_err(|status| {
-        Failure::rejected(format!("{}: {status}", status.field())).with_help(i18n::terms_remedy(
-            "loan",
-            status.name(),
-            status.help(),
-        ))
+        Failure::rejected(format!("{}: {status}", status.field()))
+            .with_status(status.name())
+            .with_help(i18n::terms_remedy("loan", status.name(), status.help()))
     })?;
     let cost = annual_cost(&terms, &schedule);
     print_stdout(&if arguments.table {

@@ -92,7 +92,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         request.period = Period::Stamps { min, max };
     }
     let Some((mut statement, next)) = connection.statement(request, arguments.after.clone())? else {
-        return Err(Failure::rejected(translate!("cli-common-account-does-not-exist", account = account_id)));
+        return Err(Failure::not_found(translate!(
+            "cli-common-account-does-not-exist",
+            account = account_id
+        )));
     };
     for line in statement.lines.iter_mut().filter(|_| is_by_calendar) {
         line.booked_on = calendar::local_date_of(line.transfer.timestamp);
@@ -361,7 +364,7 @@ fn loan_statement(
     let connection = arguments.books.open()?;
     let loan_view = connection
         .loan(loan)?
-        .ok_or_else(|| Failure::rejected(translate!("cli-common-loan-does-not-exist", loan)))?;
+        .ok_or_else(|| Failure::not_found(translate!("cli-common-loan-does-not-exist", loan)))?;
     let postings = connection.loan_postings(loan, direction, arguments.limit)?;
     let requester_names =
         arguments.fetch_requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;

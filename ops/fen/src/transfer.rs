@@ -188,7 +188,7 @@ fn submit_payment_transfer(
 fn require_reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
     let found = connection.transfer(TransferId::new(id))?;
     found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
-        Failure::rejected(translate!(
+        Failure::not_found(translate!(
             "cli-transfer-there-is-no-reservation",
             reservation = print::format_id(id)
         ))
@@ -268,7 +268,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
         let (id, reversal) = payment::build_loan_event_reversal(arguments.id);
         let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
         if outcome.status == UNKNOWN_EVENT {
-            return Err(Failure::rejected(translate!(
+            return Err(Failure::not_found(translate!(
                 "cli-transfer-there-is-no-payment-or-loan-event",
                 event = name
             ))

@@ -57,6 +57,10 @@ async fn approval_and_permission_do_not_depend_on_messages() {
     let pending = error_in(&bank.fen("anna", &["pay", "1001", "1002", "100.00", "--json"]));
     assert_eq!((&pending["code"], &pending["proposal"]), (&"awaiting_approval".into(), &2.into()));
     assert_eq!(error_in(&bank.fen("sub", &["approve", "1", "--json"]))["code"], "permission_denied");
+    assert_eq!(
+        error_in(&bank.fen("anna", &["cluster", "drain", "--node", "9", "--json"]))["code"],
+        "not_found"
+    );
     let file = "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-2,transfer,1001,1002,Payee,1.00,CNY\n";
     bank.write("due.csv", file);
     let submitted = bank.fen("sub", &["batch", "submit", "due.csv"]);

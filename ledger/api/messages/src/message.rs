@@ -56,6 +56,12 @@ impl LocalizableMessage {
         &self.english
     }
 
+    /// Returns the English text of the argument with this name, if the message has one.
+    pub fn argument(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.source.as_ref()?.arguments.iter().find(|(key, _)| key == name)?;
+        Some(value.as_str())
+    }
+
     /// Returns the text in a language. `without_id` renders a message or an argument that has no id.
     pub fn render(&self, language: Language, without_id: fn(&str) -> String) -> String {
         match &self.source {

@@ -10,7 +10,7 @@ use fen_access::audit::format_timestamp;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// List proposals: requests that wait for a second person's approval.
+/// List proposals: requests that wait for maker-checker approval.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen proposals --endpoint 127.0.0.1:7001 --certificates li
@@ -140,7 +140,7 @@ pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> R
     }
     let view = fetch_proposals(connection)?.into_iter().find(|view| view.proposal.id == *id);
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
-        Failure::rejected(translate!("cli-proposals-proposal-does-not-exist", proposal = id))
+        Failure::not_found(translate!("cli-proposals-proposal-does-not-exist", proposal = id))
             .with_help(text!("cli-proposals-fen-proposals-lists-pending-proposals"))
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in

@@ -160,7 +160,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                     "cli-batch-was-not-cancelled",
                     name,
                     status = i18n::rejection_message(status.name()).unwrap_or(status.name())
-                ));
+                ))
+                .with_status(status.name());
                 return Err(rejected
                     .with_help(text!("cli-batch-fen-batch-standing-list-shows-existing-instructions")));
             }

@@ -95,7 +95,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let request = StatementRequest { kind, days: (from, to), created: &utc_now() };
     write_atomically(arguments.out.as_deref(), |out| {
         statement::write_with_context(out, &request, &mut context, &mut pages).map_err(|error| match error {
-            StatementError::NotFound => Failure::rejected(translate!(
+            StatementError::NotFound => Failure::not_found(translate!(
                 "cli-common-account-does-not-exist",
                 account = arguments.account
             )),

@@ -10,7 +10,7 @@ pub(super) fn drain_node(connection: &ClusterArgs, node: u64, json: bool) -> Res
         let client = connection.create_client()?;
         let status = client.status().await.map_err(client_failure)?;
         let entry = status.nodes.iter().find(|entry| entry.id == node);
-        let entry = entry.ok_or_else(|| Failure::rejected(format!("node {node} does not exist")))?;
+        let entry = entry.ok_or_else(|| Failure::not_found(format!("node {node} does not exist")))?;
         // The node itself knows best which groups it leads. A node that is down leads none.
         let target = connection.probe_client(&entry.client_address).map_err(client_failure)?;
         let target = target.status().await.map_err(|error| {

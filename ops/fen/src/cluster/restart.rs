@@ -92,7 +92,7 @@ pub(super) fn restart_nodes(connection: &ClusterArgs, only: Option<u64>, json: b
         let selected: Vec<&wire::Node> =
             nodes.iter().filter(|node| only.is_none_or(|only| only == node.id)).collect();
         if selected.is_empty() {
-            return Err(Failure::rejected(format!("node {} does not exist", only.unwrap_or_default())));
+            return Err(Failure::not_found(format!("node {} does not exist", only.unwrap_or_default())));
         }
         let mut restarted = Vec::new();
         for node in selected {

@@ -88,7 +88,7 @@ pub(super) struct PaymentPromiseArguments {
 
 fn existing_case(books: &dyn Connection, loan: u128) -> Result<CollectionCase, Failure> {
     collections::find_collection_case(books, loan)?.ok_or_else(|| {
-        Failure::rejected(translate!("cli-collections-unknown-loan", loan = print::format_id(loan)))
+        Failure::not_found(translate!("cli-collections-unknown-loan", loan = print::format_id(loan)))
     })
 }
 

@@ -119,7 +119,7 @@ pub(super) fn find_customers(options: &FindCustomerArguments, json: bool) -> Res
         let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
         Err(Failure::unreachable(translate!("cli-customer-search-is-incomplete", shards = shards)))
     } else if found.is_empty() {
-        Err(Failure::rejected(text!("cli-customer-no-customer-matches")))
+        Err(Failure::not_found(text!("cli-customer-no-customer-matches")))
     } else {
         Ok(Exit::Done)
     }

@@ -13,7 +13,7 @@ pub(super) fn check_disbursement_product(
 ) -> Result<(), Failure> {
     let found = books.products(vec![product])?.pop().flatten();
     let Some(ledger) = found.and_then(|found| found.fields["ledger"].as_u64()) else {
-        return Err(Failure::rejected(format!("product {} does not exist", print::format_id(product))));
+        return Err(Failure::not_found(format!("product {} does not exist", print::format_id(product))));
     };
     let currency = decider.policy().currency;
     if ledger != u64::from(currency.number()) {

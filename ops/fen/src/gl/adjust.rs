@@ -20,7 +20,7 @@ use fen_workflows::order::post_transfers;
   fen gl close 2026 --data ./books
 
 The entry is booked on the business date, and statements of the period that has DATE include it. The period must be open to value dates: if roles
-are enforced, a second person approves `fen gl reopen`. If the year was closed, close it again: what is new goes to retained earnings.
+are enforced, `fen gl reopen` needs maker-checker approval. If the year was closed, close it again: what is new goes to retained earnings.
 Exit codes: 0 booked, 1 rejected.")]
 pub(super) struct AdjustArguments {
     /// The closed day on which the entry counts.

@@ -79,7 +79,7 @@ pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<Command
   fen gl reopen 2026-04..2027-03 --data ./books
   fen gl reopen 2026-Q4 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-If roles are enforced, a second person must approve this: `fen approve`. Entries do not change, and business days stay closed.
+If roles are enforced, this needs maker-checker approval: `fen approve`. Entries do not change, and business days stay closed.
 Exit codes: 0 reopened, 1 the period was not closed.")]
 pub(super) struct ReopenPeriodArguments {
     /// The period, such as 2026-11, 2026-Q4 or 2026.

@@ -261,13 +261,13 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
     if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::format_id(arguments.loan);
-        return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name)).with_help(
-            translate!(
+        return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name))
+            .with_status(&outcome.status)
+            .with_help(translate!(
                 "cli-loan-fen-loan-shows-next-instalments",
                 loan = name,
                 books = arguments.event.books.to_shell_arguments()
-            ),
-        ));
+            )));
     }
     let outcome = require_success(outcome)?;
     let after = fetch_loan(connection, arguments.loan)?;

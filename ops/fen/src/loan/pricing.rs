@@ -126,7 +126,7 @@ impl RepriceLoanArguments {
 pub(crate) fn reprice_product(arguments: &RepriceLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let stored = connection.products(vec![arguments.product])?.pop().flatten().ok_or_else(|| {
-        Failure::rejected(translate!("cli-common-product-does-not-exist", product = arguments.product))
+        Failure::not_found(translate!("cli-common-product-does-not-exist", product = arguments.product))
     })?;
     let mut product = stored
         .product

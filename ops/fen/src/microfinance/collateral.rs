@@ -34,8 +34,12 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum CollateralCommand {
     /// Register an item under its owner's account, or record a new valuation.
+    #[command(after_help = "Example:
+  fen collateral value 1001 7 8000.00 --kind vehicle --data ./books")]
     Value(CollateralValuationArguments),
     /// Pledge a part of an item's value for a loan.
+    #[command(after_help = "Example:
+  fen collateral pledge 400 7 5000.00 --data ./books")]
     Pledge {
         #[command(flatten)]
         target: ItemArguments,
@@ -44,12 +48,20 @@ enum CollateralCommand {
         amount: String,
     },
     /// End a pledge.
+    #[command(after_help = "Example:
+  fen collateral release 400 7 --data ./books")]
     Release(ItemArguments),
     /// Set the percentage of each kind of cover that a product deducts before provisioning.
+    #[command(after_help = "Example:
+  fen collateral policy 120 --guarantee 100 --collateral 50 --data ./books")]
     Policy(CoverPolicyArguments),
     /// Show the security of a loan.
+    #[command(after_help = "Example:
+  fen collateral show 400 --data ./books")]
     Show(LoanArguments),
     /// List an account's items with their valuations and pledges.
+    #[command(after_help = "Example:
+  fen collateral list 1001 --data ./books")]
     List(AccountArguments),
 }
 

@@ -47,7 +47,7 @@ pub(super) fn format_amount(ledger: u32, amount: MinorUnits) -> String {
 }
 
 pub(super) fn unknown_loan(loan: u128) -> Failure {
-    Failure::rejected(translate!("cli-microfinance-unknown-loan", loan = print::format_id(loan)))
+    Failure::not_found(translate!("cli-microfinance-unknown-loan", loan = print::format_id(loan)))
 }
 
 /// Looks up the borrower, the currency and the security of a loan of either kind.
@@ -66,7 +66,7 @@ pub(super) fn account_security(
     require_account(connection, id)?;
     let found = connection.run_report(report_query::AccountSecurity(AccountId::new(id)))?.pop().flatten();
     let missing = || translate!("cli-common-account-does-not-exist", account = print::format_id(id));
-    found.ok_or_else(|| Failure::rejected(missing()))
+    found.ok_or_else(|| Failure::not_found(missing()))
 }
 
 /// Sends an operation. A rejection becomes a failure that names the field and the reason.
@@ -86,7 +86,7 @@ pub(super) fn send(
     };
     let rejection =
         format!("{}: {}", status.field(), i18n::rejection_message(status.name()).unwrap_or(status.reason()));
-    Err(Failure::rejected(translate!("cli-common-rejected-rejection", rejection)))
+    Err(Failure::rejected(translate!("cli-common-rejected-rejection", rejection)).with_status(status.name()))
 }
 
 /// Sends an operation on a loan's security, and prints the resulting security.

@@ -32,6 +32,8 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum GuaranteeCommand {
     /// Add a guarantor. Their savings are held, and released as the loan is repaid.
+    #[command(after_help = "Example:
+  fen guarantee add 400 1002 2000.00 --data ./books")]
     Add {
         #[command(flatten)]
         target: GuarantorArguments,
@@ -40,6 +42,8 @@ enum GuaranteeCommand {
         amount: String,
     },
     /// Repay the overdue amount from a guarantor's held savings.
+    #[command(after_help = "Example:
+  fen guarantee call 400 1002 --data ./books")]
     Call {
         #[command(flatten)]
         target: GuarantorArguments,
@@ -48,8 +52,12 @@ enum GuaranteeCommand {
         id: Option<u128>,
     },
     /// End a guarantee and its hold.
+    #[command(after_help = "Example:
+  fen guarantee release 400 1002 --data ./books")]
     Release(GuarantorArguments),
     /// Set the members of the group that an account leads.
+    #[command(after_help = "Example:
+  fen guarantee set-group 1001 --members 1002,1003 --data ./books")]
     SetGroup {
         #[command(flatten)]
         leader: AccountArguments,
@@ -58,8 +66,12 @@ enum GuaranteeCommand {
         members: Vec<u128>,
     },
     /// Make the borrower's group liable for a loan.
+    #[command(after_help = "Example:
+  fen guarantee add-group 400 --data ./books")]
     AddGroup(LoanArguments),
     /// Repay the overdue amount from the other members' balances, in equal parts.
+    #[command(after_help = "Example:
+  fen guarantee call-group 400 --data ./books")]
     CallGroup {
         #[command(flatten)]
         target: LoanArguments,
@@ -68,8 +80,12 @@ enum GuaranteeCommand {
         id: Option<u128>,
     },
     /// Show the security of a loan.
+    #[command(after_help = "Example:
+  fen guarantee show 400 --data ./books")]
     Show(LoanArguments),
     /// List the guarantees that an account has given, and its group.
+    #[command(after_help = "Example:
+  fen guarantee list 1002 --data ./books")]
     List(AccountArguments),
 }
 

@@ -31,8 +31,12 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum TakingsLoanCommand {
     /// Disburse a loan to the account whose sales repay it.
+    #[command(after_help = "Example:
+  fen takings disburse 1001 10000.00 --product 120 --fee 1400.00 --share 13 --final 2027-09-01 --data ./books")]
     Disburse(Box<DisburseTakingsLoanArguments>),
     /// Repay a part or the rest from the borrower's balance.
+    #[command(after_help = "Example:
+  fen takings repay 400 500.00 --data ./books")]
     Repay {
         #[command(flatten)]
         target: LoanArguments,
@@ -44,10 +48,16 @@ enum TakingsLoanCommand {
         id: Option<u128>,
     },
     /// Write off a loan. The borrower still owes it, and later sales are recoveries.
+    #[command(after_help = "Example:
+  fen takings write-off 400 --data ./books")]
     WriteOff(LoanArguments),
     /// Show a loan's balance, arrears and effective annual cost.
+    #[command(after_help = "Example:
+  fen takings show 400 --data ./books")]
     Show(LoanArguments),
     /// List an account's takings loans.
+    #[command(after_help = "Example:
+  fen takings list 1001 --data ./books")]
     List(AccountArguments),
 }
 

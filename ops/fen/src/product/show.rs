@@ -30,7 +30,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let id = arguments.product;
     let Some(found) = connection.products(vec![id])?.pop().flatten() else {
-        return Err(Failure::rejected(translate!("cli-common-product-does-not-exist", product = id))
+        return Err(Failure::not_found(translate!("cli-common-product-does-not-exist", product = id))
             .with_help(text!("cli-product-fen-portfolio-lists-products-in-force")));
     };
     if json {

@@ -199,7 +199,7 @@ fn prove_non_monetary_operation(
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
     let numbers = found
-        .ok_or_else(|| Failure::rejected(format!("{} does not exist in this ledger", request.name())))?;
+        .ok_or_else(|| Failure::not_found(format!("{} does not exist in this ledger", request.name())))?;
     check_root(&mut tree, &stored.digest)?;
     let (size, last) = (stored.digest.head.size, numbers.end - 1);
     if last >= size {
@@ -221,7 +221,7 @@ fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest)
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find(id).map_err(|error| ledger_stopped(&error))?;
     let (number, record) =
-        found.ok_or_else(|| Failure::rejected(format!("transfer {id} does not exist in this ledger")))?;
+        found.ok_or_else(|| Failure::not_found(format!("transfer {id} does not exist in this ledger")))?;
     check_root(&mut tree, &stored.digest)?;
     let size = stored.digest.head.size;
     let path = tree.inclusion(number, size).map_err(|error| ledger_stopped(&error))?;

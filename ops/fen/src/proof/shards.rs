@@ -116,7 +116,7 @@ impl ShardProofClient {
         let shard = parse_digest_shard(&stored.digest)?;
         let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
         if reply.record.is_empty() {
-            return Err(Failure::rejected(format!("{} does not exist in shard {shard}", request.name()))
+            return Err(Failure::not_found(format!("{} does not exist in shard {shard}", request.name()))
                 .with_help(
                     "a customer's transfer is stored on the payer's shard; pass --digests to search all \
                      shards",
@@ -157,7 +157,7 @@ impl ShardProofClient {
                 digests.display()
             ))
             .with_help("sign one with `fen proof digest`, or pass --key to sign one now"),
-            None => Failure::rejected(format!("{name} does not exist in any shard")),
+            None => Failure::not_found(format!("{name} does not exist in any shard")),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Runs a day of staff commands on two embedded ledgers, one with messages and one with their ids.
 
-use super::CODES_AS_MESSAGES;
+use super::{CODES_AS_MESSAGES, error_in};
 use crate::fen::{code, fen, stderr_text, stdout_text};
 use serde_json::Value;
 use std::path::Path;
@@ -111,4 +111,42 @@ fn staff_commands_behave_alike_without_their_messages() {
     // Both payments of the valid file and one of the mixed file have arrived.
     let (_, payee) = exit_code_and_outcomes(with_ids.last().unwrap());
     assert!(payee.iter().any(|field| field.replace('"', "") == "credits_posted=3300"), "{payee:?}");
+}
+
+/// Commands that exit with 1, each with the `code` and the `status` of its JSON error.
+const JSON_ERRORS: [(&str, &str, Option<&str>); 10] = [
+    ("pay 1001 1002 5.00", "rejected", Some("exceeds_credits")),
+    ("account open 1002 --currency EUR", "rejected", Some("exists_with_different_ledger")),
+    ("pay 1001 9 5.00", "not_found", None),
+    ("account 9", "not_found", None),
+    ("loan 9", "not_found", None),
+    ("takings show 9", "not_found", None),
+    ("document schedule 9", "not_found", None),
+    ("product show 9", "not_found", None),
+    ("batch status unknown", "not_found", None),
+    ("deposit open 1001 --product 9", "not_found", Some("product_not_found")),
+];
+
+#[test]
+fn json_errors_distinguish_rejections_and_missing_records() {
+    let directory = tempfile::tempdir().unwrap();
+    let run = |command: &str, language: &str| {
+        let arguments: Vec<&str> = command.split(' ').chain(["--json", "--data", "books"]).collect();
+        let variables = [("FEN_JSON_ERRORS", "1"), ("FEN_LANG", language)];
+        fen(&arguments).envs(variables).current_dir(directory.path()).output().unwrap()
+    };
+    for command in ["account open 1001 --currency CNY", "account open 1002 --currency CNY"] {
+        assert_eq!(code(&run(command, "en")), 0, "{command}");
+    }
+    for language in ["en", "zh"] {
+        for (command, error_code, status) in JSON_ERRORS {
+            let output = run(command, language);
+            let error = error_in(&stderr_text(&output));
+            assert_eq!(
+                (code(&output), error["code"].as_str(), error["status"].as_str()),
+                (1, Some(error_code), status),
+                "{command}: {error}"
+            );
+        }
+    }
 }

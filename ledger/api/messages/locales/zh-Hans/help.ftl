@@ -36,7 +36,7 @@
 ## Commands.
 
 help-fen = 核心银行账务系统：复式记账，一笔分录都不会丢失
-    .arg-json = 以 JSON 输出结果
+    .arg-json = 以 JSON 输出结果；设置 `FEN_JSON_ERRORS=1` 后，错误也以一行 JSON 写入标准错误
     .arg-reason = 配合 --endpoint：办理的原因和参考号，供审批人查看
     .arg-token = 配合 --endpoint：用此文件中的令牌登录；也可把令牌或文件名放在环境变量 `FEN_TOKEN` 中
 
@@ -790,12 +790,18 @@ help-fen-deposit = 计息账户：储蓄、活期、定期存款
         退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
 
 help-fen-deposit-product = 使存款产品或其新版本生效
+    .after-help =
+        示例：
+          fen deposit product savings.toml --data ./books
     .arg-FILE = 产品文件，TOML 格式
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-deposit-open = 账户从今日起开始计息
+    .after-help =
+        示例：
+          fen deposit open 1001 --product 201 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-product = 存款产品编号
     .arg-renew = 定期存款到期自动续存
@@ -805,12 +811,18 @@ help-fen-deposit-open = 账户从今日起开始计息
     .arg-certificates = { -account-certificates }
 
 help-fen-deposit-close = 将已计利息入账，账户停止计息
+    .after-help =
+        示例：
+          fen deposit close 1001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-deposit-value = 更改转账的起息日，并更正利息
+    .after-help =
+        示例：
+          fen deposit value 1001 7001 --on 2026-11-03 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-TRANSFER = 转账号，见 `fen statement`
     .arg-on = 新起息日
@@ -819,6 +831,9 @@ help-fen-deposit-value = 更改转账的起息日，并更正利息
     .arg-certificates = { -account-certificates }
 
 help-fen-deposit-sweep = 每日日终自动划转：超出上限的资金转入储蓄账户，低于下限时转回
+    .after-help =
+        示例：
+          fen deposit sweep 1001 --to 1002 --ceiling 5000.00 --floor 1000.00 --data ./books
     .arg-ACCOUNT = 要划转的账户，如活期账户
     .arg-to = 另一账户，如储蓄账户
     .arg-ceiling = 余额超出此数的部分转入另一账户
@@ -829,6 +844,9 @@ help-fen-deposit-sweep = 每日日终自动划转：超出上限的资金转入�
     .arg-certificates = { -account-certificates }
 
 help-fen-deposit-reactivate = 激活休眠账户，使其可以付款
+    .after-help =
+        示例：
+          fen deposit reactivate 1001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -851,6 +869,9 @@ help-fen-deposit-interest = 查看账户利息的计算过程：余额、天数�
     .arg-certificates = { -account-certificates }
 
 help-fen-deposit-show = 查看账户的存款条款和利息
+    .after-help =
+        示例：
+          fen deposit show 1001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1132,6 +1153,9 @@ help-fen-hold = 冻结账户资金：依法院要求，或直至各方同意解�
         退出码：0 已完成，1 被拒绝，3 账务无法打开。
 
 help-fen-hold-place = 冻结一笔金额，或全部余额
+    .after-help =
+        示例：
+          fen hold place 7001 --reference 5 6000.00 --released-by 1001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-AMOUNT = 金额，如 6000.00 [默认：全部余额]
     .arg-data = { -data }
@@ -1141,6 +1165,9 @@ help-fen-hold-place = 冻结一笔金额，或全部余额
     .arg-released-by = 解除冻结须征得其持有人同意的账户；可多次指定
 
 help-fen-hold-release = 解除冻结，或登记一方的同意
+    .after-help =
+        示例：
+          fen hold release 7001 --reference 5 --by 1001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1200,6 +1227,9 @@ help-fen-loan = 查看贷款：状态、五级分类、欠款和分期
     .arg-certificates = { -account-certificates }
 
 help-fen-loan-list = 列出账户的贷款和授信额度
+    .after-help =
+        示例：
+          fen loan list 1001 --data ./books
     .arg-ACCOUNT = 借款人账户
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1461,6 +1491,9 @@ help-fen-document = 为客户生成对账单、回单、还款计划、还款提
         退出码：0 已生成，1 没有可写的内容，或没有字体含有姓名中的字。
 
 help-fen-document-statement = 生成账户对账单
+    .after-help =
+        示例：
+          fen document statement 1001 --month 2026-11 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-from = { -from }
     .arg-to = { -to }
@@ -1473,6 +1506,9 @@ help-fen-document-statement = 生成账户对账单
     .arg-certificates = { -account-certificates }
 
 help-fen-document-statements = 为当月有分录的全部客户生成对账单，每个账户一个文件
+    .after-help =
+        示例：
+          fen document statements --month 2026-11 --folder outbox --data ./books
     .arg-month = 月份
     .arg-folder = 存放文件的文件夹，如待寄送或待打印的文件夹
     .arg-csv = 生成 CSV，而不是 PDF
@@ -1484,6 +1520,9 @@ help-fen-document-statements = 为当月有分录的全部客户生成对账单�
     .arg-certificates = { -account-certificates }
 
 help-fen-document-receipt = 生成付款回单
+    .after-help =
+        示例：
+          fen document receipt 7001 --data ./books
     .arg-PAYMENT = 付款编号
     .arg-out = { -paper-out }
     .arg-language = { -language }
@@ -1493,6 +1532,9 @@ help-fen-document-receipt = 生成付款回单
     .arg-certificates = { -account-certificates }
 
 help-fen-document-schedule = 生成贷款还款计划，含各期已还金额
+    .after-help =
+        示例：
+          fen document schedule 5 --out schedule.csv --data ./books
     .arg-LOAN = { -loan }
     .arg-out = { -paper-out }
     .arg-language = { -language }
@@ -1502,6 +1544,9 @@ help-fen-document-schedule = 生成贷款还款计划，含各期已还金额
     .arg-certificates = { -account-certificates }
 
 help-fen-document-reminder = 生成给逾期借款人的还款提醒
+    .after-help =
+        示例：
+          fen document reminder 5 --data ./books
     .arg-LOAN = { -loan }
     .arg-out = { -paper-out }
     .arg-language = { -language }
@@ -1511,6 +1556,9 @@ help-fen-document-reminder = 生成给逾期借款人的还款提醒
     .arg-certificates = { -account-certificates }
 
 help-fen-document-rate = 生成利率通知书：贷款或计息账户
+    .after-help =
+        示例：
+          fen document rate --loan 5 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-loan = { -loan }
     .arg-from = 利率生效日 [默认：营业日期]
@@ -1630,6 +1678,9 @@ help-fen-takings = 流水贷款：固定费用，按每笔销售的固定比例�
         退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
 
 help-fen-takings-disburse = 向以销售收入还款的账户发放贷款
+    .after-help =
+        示例：
+          fen takings disburse 1001 10000.00 --product 120 --fee 1400.00 --share 13 --final 2027-09-01 --data ./books
     .arg-ACCOUNT = 借款人的账户
     .arg-AMOUNT = 金额，如 10000.00
     .arg-product = 贷款产品，提供限额、分类和拨备比例
@@ -1648,6 +1699,9 @@ help-fen-takings-disburse = 向以销售收入还款的账户发放贷款
     .arg-certificates = { -account-certificates }
 
 help-fen-takings-repay = 用借款人的余额偿还部分或全部贷款
+    .after-help =
+        示例：
+          fen takings repay 400 500.00 --data ./books
     .arg-LOAN = { -loan }
     .arg-AMOUNT = 金额，如 500.00
     .arg-id = { -id }
@@ -1656,18 +1710,27 @@ help-fen-takings-repay = 用借款人的余额偿还部分或全部贷款
     .arg-certificates = { -account-certificates }
 
 help-fen-takings-write-off = 核销贷款；借款人仍须偿还，此后的销售分成计为收回
+    .after-help =
+        示例：
+          fen takings write-off 400 --data ./books
     .arg-LOAN = { -loan }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-takings-show = 显示贷款的余额、逾期和实际年化成本
+    .after-help =
+        示例：
+          fen takings show 400 --data ./books
     .arg-LOAN = { -loan }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-takings-list = 列出账户的流水贷款
+    .after-help =
+        示例：
+          fen takings list 1001 --data ./books
     .arg-ACCOUNT = 账户
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1686,6 +1749,9 @@ help-fen-guarantee = 保证人和联保小组：添加、要求代偿和解除
         退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
 
 help-fen-guarantee-add = 添加保证人；冻结其存款，并随还款逐步解冻
+    .after-help =
+        示例：
+          fen guarantee add 400 1002 2000.00 --data ./books
     .arg-LOAN = { -loan }
     .arg-GUARANTOR = 保证人的账户
     .arg-AMOUNT = 保证金额，如 2000.00
@@ -1694,6 +1760,9 @@ help-fen-guarantee-add = 添加保证人；冻结其存款，并随还款逐步�
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-call = 用保证人被冻结的存款偿还逾期金额
+    .after-help =
+        示例：
+          fen guarantee call 400 1002 --data ./books
     .arg-LOAN = { -loan }
     .arg-GUARANTOR = 保证人的账户
     .arg-id = { -id }
@@ -1702,6 +1771,9 @@ help-fen-guarantee-call = 用保证人被冻结的存款偿还逾期金额
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-release = 解除保证及其冻结
+    .after-help =
+        示例：
+          fen guarantee release 400 1002 --data ./books
     .arg-LOAN = { -loan }
     .arg-GUARANTOR = 保证人的账户
     .arg-data = { -data }
@@ -1709,6 +1781,9 @@ help-fen-guarantee-release = 解除保证及其冻结
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-set-group = 设定账户担任组长的联保小组的成员
+    .after-help =
+        示例：
+          fen guarantee set-group 1001 --members 1002,1003 --data ./books
     .arg-ACCOUNT = 账户
     .arg-members = 其他成员的账户，以逗号分隔 [默认：无，即解散小组]
     .arg-data = { -data }
@@ -1716,12 +1791,18 @@ help-fen-guarantee-set-group = 设定账户担任组长的联保小组的成员
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-add-group = 由借款人的联保小组对贷款承担连带责任
+    .after-help =
+        示例：
+          fen guarantee add-group 400 --data ./books
     .arg-LOAN = { -loan }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-call-group = 用其他成员的余额平均分摊逾期金额
+    .after-help =
+        示例：
+          fen guarantee call-group 400 --data ./books
     .arg-LOAN = { -loan }
     .arg-id = { -id }
     .arg-data = { -data }
@@ -1729,12 +1810,18 @@ help-fen-guarantee-call-group = 用其他成员的余额平均分摊逾期金额
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-show = 显示贷款的担保
+    .after-help =
+        示例：
+          fen guarantee show 400 --data ./books
     .arg-LOAN = { -loan }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-guarantee-list = 列出账户提供的保证及其联保小组
+    .after-help =
+        示例：
+          fen guarantee list 1002 --data ./books
     .arg-ACCOUNT = 账户
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1752,6 +1839,9 @@ help-fen-collateral = 押品：估值、为贷款设定抵押和解除抵押
         退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
 
 help-fen-collateral-value = 在所有人账户下登记押品，或记录新的估值
+    .after-help =
+        示例：
+          fen collateral value 1001 7 8000.00 --kind vehicle --data ./books
     .arg-ACCOUNT = 账户
     .arg-ITEM = 押品编号，在账户内唯一
     .arg-AMOUNT = 营业日期的价值，如 8000.00
@@ -1761,6 +1851,9 @@ help-fen-collateral-value = 在所有人账户下登记押品，或记录新的�
     .arg-certificates = { -account-certificates }
 
 help-fen-collateral-pledge = 以押品的部分价值为贷款设定抵押
+    .after-help =
+        示例：
+          fen collateral pledge 400 7 5000.00 --data ./books
     .arg-LOAN = { -loan }
     .arg-ITEM = 押品编号
     .arg-owner = 押品所有人的账户 [默认：借款人的账户]
@@ -1770,6 +1863,9 @@ help-fen-collateral-pledge = 以押品的部分价值为贷款设定抵押
     .arg-certificates = { -account-certificates }
 
 help-fen-collateral-release = 解除抵押
+    .after-help =
+        示例：
+          fen collateral release 400 7 --data ./books
     .arg-LOAN = { -loan }
     .arg-ITEM = 押品编号
     .arg-owner = 押品所有人的账户 [默认：借款人的账户]
@@ -1778,6 +1874,9 @@ help-fen-collateral-release = 解除抵押
     .arg-certificates = { -account-certificates }
 
 help-fen-collateral-policy = 设定产品在计提拨备前扣除各类担保的比例
+    .after-help =
+        示例：
+          fen collateral policy 120 --guarantee 100 --collateral 50 --data ./books
     .arg-PRODUCT = 贷款产品
     .arg-guarantee = 保证人冻结存款的权重
     .arg-collateral = 已抵押押品的权重
@@ -1787,12 +1886,18 @@ help-fen-collateral-policy = 设定产品在计提拨备前扣除各类担保的
     .arg-certificates = { -account-certificates }
 
 help-fen-collateral-show = 显示贷款的担保
+    .after-help =
+        示例：
+          fen collateral show 400 --data ./books
     .arg-LOAN = { -loan }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-collateral-list = 列出账户的押品及其估值和抵押
+    .after-help =
+        示例：
+          fen collateral list 1001 --data ./books
     .arg-ACCOUNT = 账户
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1811,6 +1916,9 @@ help-fen-receivable = 应收账款：确认买方对供应商的欠款，转让�
         退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
 
 help-fen-receivable-confirm = 确认应收账款：买方欠供应商多少，何日到期
+    .after-help =
+        示例：
+          fen receivable confirm 2001 3001 1000000.00 --due 2026-06-30 --id 8001 --data ./books
     .arg-DEBTOR = 买方账户，即付款方（债务人）
     .arg-SUPPLIER = 供应商账户，即最初的持有人
     .arg-AMOUNT = 金额，如 1000000.00
@@ -1823,6 +1931,9 @@ help-fen-receivable-confirm = 确认应收账款：买方欠供应商多少，�
     .arg-certificates = { -account-certificates }
 
 help-fen-receivable-assign = 把应收账款的一部分转给另一账户，用作付款
+    .after-help =
+        示例：
+          fen receivable assign 8001 3001 4001 400000.00 --data ./books
     .arg-RECEIVABLE = { -receivable }
     .arg-FROM = 现持有人的账户
     .arg-TO = 受让人的账户
@@ -1834,6 +1945,9 @@ help-fen-receivable-assign = 把应收账款的一部分转给另一账户，用
     .arg-certificates = { -account-certificates }
 
 help-fen-receivable-sell = 出售应收账款的一部分，如卖给本行：付款和转让同时完成
+    .after-help =
+        示例：
+          fen receivable sell 8001 4001 1 400000.00 --rate 3.6 --data ./books
     .arg-RECEIVABLE = { -receivable }
     .arg-FROM = 现持有人的账户
     .arg-TO = 受让人的账户
@@ -1847,12 +1961,18 @@ help-fen-receivable-sell = 出售应收账款的一部分，如卖给本行：�
     .arg-rate = 以贴现率代替价格：年利率（%），按 360 天计至到期日
 
 help-fen-receivable-show = 查看应收账款的持有人和流转过程
+    .after-help =
+        示例：
+          fen receivable show 8001 --data ./books
     .arg-RECEIVABLE = { -receivable }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-receivable-list = 列出账户欠付、持有或曾持有的应收账款
+    .after-help =
+        示例：
+          fen receivable list 4001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1902,6 +2022,9 @@ help-fen-rule = 用途限制：限定账户可以付给谁、何时付、付多�
         退出码：0 已完成，1 被拒绝，3 账务无法打开。
 
 help-fen-rule-set = 设置账户的用途限制。它取代现有的限制，已用金额从零重新计算
+    .after-help =
+        示例：
+          fen rule set 6001 --payments-max 10 --payment-max 100.00 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
@@ -1917,12 +2040,18 @@ help-fen-rule-set = 设置账户的用途限制。它取代现有的限制，已
     .arg-rest-to = 配合 --until：到期后余款转入的账户
 
 help-fen-rule-end = 取消账户的用途限制
+    .after-help =
+        示例：
+          fen rule end 5001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
 help-fen-rule-show = 查看账户的用途限制、冻结资金和已用金额
+    .after-help =
+        示例：
+          fen rule show 5001 --data ./books
     .arg-ACCOUNT = { -deposit-account }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }

@@ -18,8 +18,8 @@ const DATA_LOSS_HELP: &str =
 #[command(after_help = "Example:
   fen cluster promote --endpoint 10.1.0.1:7001 --certificates li
 
-If grants are enforced, a second person must run the same command within an hour. Otherwise fen prompts for the site's name; a script passes it
-with --confirm.
+If grants are enforced, maker-checker approval applies: another user must run the same command within an hour.
+Otherwise fen prompts for the site's name; a script passes it with --confirm.
 
 All shards are cut at one point in time, so no payment is half applied. If the primary is down, whatever it had not archived is lost and it
 cannot confirm the fence: the command warns of both. `fen cluster fence --lost` lists the loss once the primary runs again.
