@@ -75,9 +75,7 @@ pub enum TableError {
     #[error(transparent)]
     Encoding(#[from] EncodingError),
     /// A row has more cells than the header. Reading can continue with the next row.
-    #[error(
-        "line {line}: has {found} columns where the header has {expected}; is a quote or a delimiter missing?"
-    )]
+    #[error("line {line}: {}", self.message())]
     Columns {
         /// The line on which the row starts.
         line: u64,
@@ -87,13 +85,13 @@ pub enum TableError {
         expected: usize,
     },
     /// The last row is incomplete and has no line ending. Reading cannot continue.
-    #[error("line {line}: the file ends in the middle of this row")]
+    #[error("line {line}: {}", self.message())]
     Truncated {
         /// The line on which the row starts.
         line: u64,
     },
     /// A row is too long, typically because a quote is missing. Reading cannot continue.
-    #[error("line {line}: a row is longer than {bytes_max} bytes; is a quote missing?")]
+    #[error("line {line}: {}", self.message())]
     TooLong {
         /// The line on which the row starts.
         line: u64,
@@ -101,7 +99,7 @@ pub enum TableError {
         bytes_max: usize,
     },
     /// The rest of the file cannot be read.
-    #[error("line {line}: the file cannot be read: {message}")]
+    #[error("line {line}: {}", self.message())]
     Unreadable {
         /// The line of the row that was being read.
         line: u64,
@@ -124,8 +122,19 @@ impl TableError {
 
     /// Returns the error message without the line number, which [`TableError::line`] provides.
     pub fn message(&self) -> String {
-        let text = self.to_string();
-        text.split_once(": ").map_or(text.clone(), |(_, message)| message.to_owned())
+        match self {
+            Self::Encoding(error) => error.message(),
+            Self::Columns { found, expected, .. } => {
+                format!(
+                    "has {found} columns where the header has {expected}; is a quote or a delimiter missing?"
+                )
+            }
+            Self::Truncated { .. } => "the file ends in the middle of this row".to_owned(),
+            Self::TooLong { bytes_max, .. } => {
+                format!("a row is longer than {bytes_max} bytes; is a quote missing?")
+            }
+            Self::Unreadable { message, .. } => format!("the file cannot be read: {message}"),
+        }
     }
 }
 

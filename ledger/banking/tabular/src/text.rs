@@ -95,7 +95,7 @@ impl fmt::Debug for TextEncoding {
 
 /// An error for bytes that are invalid in the encoding used to read the text.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("line {line}: the text is not {encoding}; it looks like {likely}")]
+#[error("line {line}: {}", self.message())]
 pub struct EncodingError {
     /// The 1-based line of the invalid bytes.
     pub line: u64,
@@ -106,6 +106,11 @@ pub struct EncodingError {
 }
 
 impl EncodingError {
+    /// Returns the error message without the line number.
+    pub(crate) fn message(self) -> String {
+        format!("the text is not {}; it looks like {}", self.encoding, self.likely)
+    }
+
     /// Extracts the encoding error from an I/O error of [`TextReader`], if it contains one.
     pub fn from_io_error(error: &io::Error) -> Option<Self> {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()

@@ -79,6 +79,32 @@ pub enum FeatureErrorKind {
     MustBeShared(String),
 }
 
+impl fmt::Display for FeatureErrorKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unknown => f.write_str("no model uses this feature"),
+            Self::Absent => f.write_str("is missing; use null if the value is unknown"),
+            Self::Required => f.write_str("the scorecard has no points for a missing value"),
+            Self::Duplicate => f.write_str("is specified twice"),
+            Self::NotANumber(text) => {
+                write!(f, "'{text}' is not a number; use digits and a decimal point, as in 1234.5")
+            }
+            Self::TooLarge(text) => write!(f, "'{text}' is out of range"),
+            Self::NotACode(text) => {
+                write!(f, "'{text}' is not a category code, which must be an integer")
+            }
+            Self::NotListed(text, allowed) => {
+                let first: Vec<&str> = allowed.iter().take(8).map(String::as_str).collect();
+                let ellipsis = if allowed.len() > first.len() { ", ..." } else { "" };
+                write!(f, "'{text}' is not one of {}{ellipsis}", first.join(", "))
+            }
+            Self::MustBeShared(source) => {
+                write!(f, "must come in a record signed by '{source}'; use null if nothing is shared")
+            }
+        }
+    }
+}
+
 /// A validation error for a named feature.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InvalidFeature {
@@ -90,28 +116,7 @@ pub struct InvalidFeature {
 
 impl fmt::Display for InvalidFeature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: ", self.feature)?;
-        match &self.kind {
-            FeatureErrorKind::Unknown => f.write_str("no model uses this feature"),
-            FeatureErrorKind::Absent => f.write_str("is missing; use null if the value is unknown"),
-            FeatureErrorKind::Required => f.write_str("the scorecard has no points for a missing value"),
-            FeatureErrorKind::Duplicate => f.write_str("is specified twice"),
-            FeatureErrorKind::NotANumber(text) => {
-                write!(f, "'{text}' is not a number; use digits and a decimal point, as in 1234.5")
-            }
-            FeatureErrorKind::TooLarge(text) => write!(f, "'{text}' is out of range"),
-            FeatureErrorKind::NotACode(text) => {
-                write!(f, "'{text}' is not a category code, which must be an integer")
-            }
-            FeatureErrorKind::NotListed(text, allowed) => {
-                let first: Vec<&str> = allowed.iter().take(8).map(String::as_str).collect();
-                let ellipsis = if allowed.len() > first.len() { ", ..." } else { "" };
-                write!(f, "'{text}' is not one of {}{ellipsis}", first.join(", "))
-            }
-            FeatureErrorKind::MustBeShared(source) => {
-                write!(f, "must come in a record signed by '{source}'; use null if nothing is shared")
-            }
-        }
+        write!(f, "{}: {}", self.feature, self.kind)
     }
 }
 

@@ -2,8 +2,7 @@
 
 use fen_credit::shared::{SHARED_MAX, verify_record};
 use fen_credit::{
-    ConsentedRecord, FeatureErrorKind as WrongFeature, FeatureInput, FeatureReader, FeatureValues,
-    InvalidFeature, Policy,
+    ConsentedRecord, FeatureErrorKind, FeatureInput, FeatureReader, FeatureValues, InvalidFeature, Policy,
 };
 use fen_json::{
     FieldError, FieldPath, Json, expect_list, parse, parse_boolean, parse_minor_units, parse_string,
@@ -72,11 +71,9 @@ impl LineErrors {
 
     /// Collects all errors in a line's features.
     pub fn from_invalid_features(line: u64, errors: &[InvalidFeature]) -> Self {
-        let mut errors = errors.iter().map(|error| {
-            let reason = error.to_string();
-            let reason = reason.strip_prefix(&format!("{}: ", error.feature)).unwrap_or(&reason);
-            CaseFieldError { field: error.feature.clone(), reason: reason.to_owned() }
-        });
+        let mut errors = errors
+            .iter()
+            .map(|error| CaseFieldError { field: error.feature.clone(), reason: error.kind.to_string() });
         let first = errors.next().map_or((String::new(), String::new()), |error| (error.field, error.reason));
         let more = errors.collect();
         Self { line, field: first.0, reason: first.1, more }
@@ -170,7 +167,7 @@ pub fn from_fields(
     for (name, value) in features {
         match context.policy.source_of(name) {
             Some(source) if *value != Json::Null => {
-                reader.record_error(name, WrongFeature::MustBeShared(source.name.clone()));
+                reader.record_error(name, FeatureErrorKind::MustBeShared(source.name.clone()));
                 reader.add_feature(name, FeatureInput::Missing);
             }
             // A null value is allowed even if a signed record supplies the feature.
