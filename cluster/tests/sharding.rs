@@ -2,6 +2,7 @@
 //! balance on one shard and on several. `docs/concepts/consistency.md` lists the exceptions.
 
 mod approvals;
+mod cluster_pair;
 mod collections;
 mod lending;
 mod random;
@@ -10,4 +11,3 @@ mod reservations;
 mod scripts;
 mod takings;
 mod trial_balance;
-mod twins;

@@ -1,6 +1,6 @@
 //! Approvals, daily limits and revoked roles on two shards.
 
-use super::twins::{customer_on, linked, post_of, reserve};
+use super::cluster_pair::{customer_on, linked, post_of, reserve};
 use crate::access::{access_request, client, grant};
 use crate::test_cluster::{BANK, TestCluster, execute_status, pay, post};
 use fen_access::Role;

@@ -1,6 +1,6 @@
 //! A loan product's limits on its total exposure and its number of borrowers.
 
-use super::twins::{Request, SingleAndShardedClusters, customer_on};
+use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on};
 use fen_book::AccountId;
 
 fn product(limits: &str) -> Request {
@@ -20,7 +20,7 @@ fn disburse(loan: u32, borrower: AccountId, amount: u32) -> Request {
 async fn product_limits_apply_to_the_sum_of_all_shards() {
     let customers = [(1, 0), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on(shard, 3, index));
     let [anna, bea, carl, dora] = customers;
-    let mut twins = SingleAndShardedClusters::with_customers(3, &customers, 1_000).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers, 1_000).await;
     let reverse = r#"{"op":"reverse","id":"900","event_id":"101","loan_id":"1"}"#.to_owned();
     for (request, status) in [
         (product(r#"{"exposure":10000,"borrowers":3}"#), "created"),
@@ -39,24 +39,24 @@ async fn product_limits_apply_to_the_sum_of_all_shards() {
         (disburse(9, anna, 2_000), "created"),
         (disburse(10, bea, 100), "exceeds_exposure"),
     ] {
-        twins.expect(request, &[status]).await;
+        clusters.expect(request, &[status]).await;
     }
-    twins.finish().await;
+    clusters.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_loans_use_the_whole_limit_and_no_more() {
     let customers = [1, 2, 3].map(|shard| customer_on(shard, 3, 0));
-    let mut twins = SingleAndShardedClusters::with_customers(3, &customers, 1_000).await;
-    twins.expect(product(r#"{"exposure":10000}"#), &["created"]).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers, 1_000).await;
+    clusters.expect(product(r#"{"exposure":10000}"#), &["created"]).await;
     let requests: Vec<Request> = (1..=18)
         .zip(customers.iter().cycle())
         .map(|(loan, borrower)| disburse(loan, *borrower, 1_000))
         .collect();
     let responses =
-        futures_util::future::join_all(requests.iter().map(|request| twins.sharded.send(request))).await;
+        futures_util::future::join_all(requests.iter().map(|request| clusters.sharded.send(request))).await;
     let statuses: Vec<String> = responses.into_iter().flat_map(Result::unwrap).collect();
     let lent = statuses.iter().filter(|status| ["created", "exists"].contains(&status.as_str()));
     assert_eq!(lent.count(), 10, "{statuses:?}");
-    twins.stop().await;
+    clusters.stop().await;
 }

@@ -4,7 +4,7 @@
 //! batch share no account, an account that gets closed has no cross-shard reservation, and a payment that both
 //! sides would reject may get either status.
 
-use super::twins::{Request, SingleAndShardedClusters, linked, post_of, reserve};
+use super::cluster_pair::{Request, SingleAndShardedClusters, linked, post_of, reserve};
 use crate::test_cluster::{BANK, customer, pay};
 use fen_book::{AccountId, Amount, Transfer, TransferFlags};
 
@@ -130,20 +130,22 @@ fn is_either_side(single: &str, sharded: &str) -> bool {
 async fn run(seed: u64) {
     let shards = 2 + u32::try_from(seed % 3).unwrap();
     let customers: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
-    let mut twins = SingleAndShardedClusters::with_customers(shards, &customers, 1_000).await;
-    twins.expect(Request::Json(r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned()), &["created"]).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(shards, &customers, 1_000).await;
+    clusters
+        .expect(Request::Json(r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned()), &["created"])
+        .await;
     let (reserved, announced, sent) = Default::default();
     let mut generator = RandomRequestGenerator { state: seed, last_id: 0, reserved, announced, sent, day: 0 };
     for step in 0..STEPS {
         let request = generator.request();
-        let single = twins.single.send(&request).await.unwrap();
-        let sharded = twins.sharded.send(&request).await.unwrap();
+        let single = clusters.single.send(&request).await.unwrap();
+        let sharded = clusters.sharded.send(&request).await.unwrap();
         assert!(
             single.iter().zip(&sharded).all(|(single, sharded)| is_either_side(single, sharded)),
             "seed {seed}, step {step}: {single:?} on one shard, {sharded:?} on {shards}: {request:?}"
         );
     }
-    twins.finish().await;
+    clusters.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

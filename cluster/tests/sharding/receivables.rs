@@ -1,11 +1,11 @@
 //! Receivables whose holders are on other shards than the debtor.
 
-use super::twins::{Request, SingleAndShardedClusters, customer_on};
+use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on};
 use crate::test_cluster::{BANK, pay};
 use fen_book::AccountId;
 
-async fn run(twins: &mut SingleAndShardedClusters, line: String) {
-    twins.expect(Request::Json(line), &["created"]).await;
+async fn run(clusters: &mut SingleAndShardedClusters, line: String) {
+    clusters.expect(Request::Json(line), &["created"]).await;
 }
 
 fn day_end(through: &str) -> String {
@@ -35,21 +35,24 @@ async fn short_debtor_pays_holders_alike_on_every_shard() {
     let customers =
         [(1, 0), (1, 1), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on(shard, 3, index));
     let [debtor, local, first, second, blocked] = customers;
-    let mut twins = SingleAndShardedClusters::with_customers(3, &customers, 2_000).await;
-    run(&mut twins, day_end("2026-04-30")).await;
-    run(&mut twins, confirm_receivable_request(1, debtor, first, 4_000, "2026-05-01")).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers, 2_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    run(&mut clusters, confirm_receivable_request(1, debtor, first, 4_000, "2026-05-01")).await;
     for (id, holder) in (10..).zip([local, second, blocked]) {
-        run(&mut twins, pass_receivable_request(id, first, holder)).await;
+        run(&mut clusters, pass_receivable_request(id, first, holder)).await;
     }
     // The first claim takes all funds, so nothing is left for this one.
-    run(&mut twins, confirm_receivable_request(2, debtor, local, 900, "2026-05-01")).await;
-    run(&mut twins, format!(r#"{{"op":"set_customer","account_id":"{blocked}","state":"blocked"}}"#)).await;
-    twins.expect(Request::Json(pass_receivable_request(20, blocked, local)), &["customer_may_not_pay"]).await;
-    run(&mut twins, day_end("2026-05-03")).await;
-    for account in twins.sharded.client.lookup_accounts(&customers[1..]).await.unwrap() {
+    run(&mut clusters, confirm_receivable_request(2, debtor, local, 900, "2026-05-01")).await;
+    run(&mut clusters, format!(r#"{{"op":"set_customer","account_id":"{blocked}","state":"blocked"}}"#))
+        .await;
+    clusters
+        .expect(Request::Json(pass_receivable_request(20, blocked, local)), &["customer_may_not_pay"])
+        .await;
+    run(&mut clusters, day_end("2026-05-03")).await;
+    for account in clusters.sharded.client.lookup_accounts(&customers[1..]).await.unwrap() {
         assert_eq!(account.unwrap().credits_posted.get(), 2_000 + 500);
     }
-    twins.expect(Request::Transfers(vec![pay(30, BANK, debtor, 2_400)]), &["created"]).await;
-    run(&mut twins, day_end("2026-05-06")).await;
-    twins.finish().await;
+    clusters.expect(Request::Transfers(vec![pay(30, BANK, debtor, 2_400)]), &["created"]).await;
+    run(&mut clusters, day_end("2026-05-06")).await;
+    clusters.finish().await;
 }

@@ -1,6 +1,6 @@
 //! Posts and voids that name no account.
 
-use super::twins::{Request, SingleAndShardedClusters, customer_on, linked, post_of, reserve};
+use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on, linked, post_of, reserve};
 use crate::test_cluster::{BANK, pay, post};
 use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
@@ -19,7 +19,7 @@ fn chain_post(id: u128, pending: u128) -> Request {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_post_stays_rejected_on_every_shard() {
     let [anna, bea, carl, dora] = customers();
-    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let transfer = |event| Request::Transfers(vec![event]);
     let (missing, failed) = ("pending_transfer_not_found", "id_already_failed");
     for (id, payer, payee) in [(10, anna, bea), (20, carl, dora), (30, dora, anna)] {
@@ -29,25 +29,27 @@ async fn rejected_post_stays_rejected_on_every_shard() {
             chain_post(id + 3, id),
         ];
         for request in &posts {
-            twins.expect(request.clone(), &[missing]).await;
+            clusters.expect(request.clone(), &[missing]).await;
         }
         let chain = vec![linked(pay(id + 4, BANK, carl, 1)), post_of(id + 5, id)];
-        twins.expect(Request::Transfers(chain), &["linked_event_failed", missing]).await;
-        twins.expect(transfer(reserve(id, payer, payee, 100)), &["created"]).await;
+        clusters.expect(Request::Transfers(chain), &["linked_event_failed", missing]).await;
+        clusters.expect(transfer(reserve(id, payer, payee, 100)), &["created"]).await;
         for request in posts {
-            twins.expect(request, &[failed]).await;
+            clusters.expect(request, &[failed]).await;
         }
-        twins.expect(transfer(Transfer { debit_account_id: payer, ..post_of(id + 1, id) }), &[failed]).await;
-        twins.expect(transfer(post_of(id + 5, id)), &[failed]).await;
-        twins.expect(transfer(post_of(id + 6, id)), &["created"]).await;
+        clusters
+            .expect(transfer(Transfer { debit_account_id: payer, ..post_of(id + 1, id) }), &[failed])
+            .await;
+        clusters.expect(transfer(post_of(id + 5, id)), &[failed]).await;
+        clusters.expect(transfer(post_of(id + 6, id)), &["created"]).await;
     }
-    twins.finish().await;
+    clusters.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn closed_payer_cannot_post_a_cross_shard_reservation() {
     let [anna, bea, carl, _] = customers();
-    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
     let close = Transfer { flags, ..pay(11, anna, bea, 0) };
     let post = |id| Transfer { debit_account_id: anna, ..post_of(id, 10) };
@@ -59,15 +61,15 @@ async fn closed_payer_cannot_post_a_cross_shard_reservation() {
         (vec![reopen], &["created"][..]),
         (vec![post(12), post(14)], &["id_already_failed", "created"][..]),
     ] {
-        twins.expect(Request::Transfers(events), statuses).await;
+        clusters.expect(Request::Transfers(events), statuses).await;
     }
-    twins.finish().await;
+    clusters.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn closed_payee_receives_no_cross_shard_post() {
     let [anna, _, carl, dora] = customers();
-    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
     let close = Transfer { flags, ..pay(11, carl, dora, 0) };
     let reopen =
@@ -83,15 +85,15 @@ async fn closed_payee_receives_no_cross_shard_post() {
         (post_of(12, 10), "id_already_failed"),
         (post_of(14, 10), "created"),
     ] {
-        twins.expect(Request::Transfers(vec![event]), &[status]).await;
+        clusters.expect(Request::Transfers(vec![event]), &[status]).await;
     }
-    twins.finish().await;
+    clusters.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
     let [anna, bea, carl, dora] = customers();
-    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let batch = vec![
         reserve(10, anna, carl, 600),
         pay(11, anna, bea, 401),
@@ -100,7 +102,7 @@ async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
         pay(14, anna, dora, 100),
     ];
     let (created, short) = ("created", "exceeds_credits");
-    twins.expect(Request::Transfers(batch), &[created, short, created, short, created]).await;
+    clusters.expect(Request::Transfers(batch), &[created, short, created, short, created]).await;
     let ends = [(20, 10), (21, 12), (22, 10)].map(|(id, pending)| ChainEnd {
         id: TransferId::new(id),
         pending_id: TransferId::new(pending),
@@ -108,16 +110,16 @@ async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
         reserved: [0; 7],
     });
     let late = "pending_transfer_already_posted";
-    twins.expect(Request::ChainEnds(ends.to_vec()), &[created, created, late]).await;
-    twins.expect(Request::ChainEnds(ends.to_vec()), &["exists", "exists", late]).await;
-    twins.finish().await;
+    clusters.expect(Request::ChainEnds(ends.to_vec()), &[created, created, late]).await;
+    clusters.expect(Request::ChainEnds(ends.to_vec()), &["exists", "exists", late]).await;
+    clusters.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_post_pays_nothing() {
     let [anna, bea, carl, dora] = customers();
-    let twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
-    let (bank, client) = (&twins.sharded, &twins.sharded.client);
+    let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let (bank, client) = (&clusters.sharded, &clusters.sharded.client);
     let ambiguous = Status::DebitAccountIdMustNotBeZero;
     for (event, status) in [
         (reserve(20, anna, bea, 100), Status::Created),
@@ -143,14 +145,14 @@ async fn ambiguous_post_pays_nothing() {
     let payers = client.lookup_accounts(&[anna, carl]).await.unwrap();
     let paid: Vec<u128> = payers.iter().flatten().map(|payer| payer.debits_posted.get()).collect();
     assert_eq!(paid, [100 + 5, 7 + 20]);
-    twins.stop().await;
+    clusters.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reservation_is_posted_while_another_shard_is_down() {
     let [_, _, carl, dora] = customers();
-    let twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
-    let (client, context) = (&twins.sharded.client, twins.sharded.node.context());
+    let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    let (client, context) = (&clusters.sharded.client, clusters.sharded.node.context());
     assert_eq!(post(client, post_of(11, 10)).await, Status::PendingTransferNotFound);
     assert_eq!(post(client, reserve(10, carl, dora, 100)).await, Status::Created);
     let removed = context.router.stop_serving_shard(GroupId(1)).unwrap();
@@ -158,5 +160,5 @@ async fn reservation_is_posted_while_another_shard_is_down() {
     assert_eq!(post(client, post_of(11, 10)).await, Status::IdAlreadyFailed);
     assert_eq!(post(client, post_of(12, 10)).await, Status::Created);
     context.router.start_serving_shard(GroupId(1), removed);
-    twins.stop().await;
+    clusters.stop().await;
 }

@@ -4,7 +4,7 @@
 //! A request that several shards reject by design is left out on both sides. `differences.txt` lists the
 //! scripts that still differ, each with the documented exception that explains it.
 
-use super::twins::{Request, SingleAndShardedClusters};
+use super::cluster_pair::{Request, SingleAndShardedClusters};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
 use fen_book::microfinance::view::{SecurityView, TakingsView};
@@ -84,8 +84,8 @@ impl Subject for CommandRecorder<'_> {
 }
 
 /// Sends a request to the sharded cluster, and the events that it supports to the single shard.
-async fn send_supported(twins: &mut SingleAndShardedClusters, mut request: Request) -> Result<(), String> {
-    let mut sharded = twins.sharded.send(&request).await;
+async fn send_supported(clusters: &mut SingleAndShardedClusters, mut request: Request) -> Result<(), String> {
+    let mut sharded = clusters.sharded.send(&request).await;
     if sharded.as_ref().is_err_and(|reason| reason.contains("shard") && !reason.contains("unavailable")) {
         return Ok(());
     }
@@ -100,7 +100,7 @@ async fn send_supported(twins: &mut SingleAndShardedClusters, mut request: Reque
             return Ok(());
         }
     }
-    twins.send_to_single_and_compare(&request, sharded).await.map(drop)
+    clusters.send_to_single_and_compare(&request, sharded).await.map(drop)
 }
 
 /// Returns the first difference that a script shows.
@@ -112,18 +112,18 @@ async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> 
         Box::new(CommandRecorder { book: BookSubject::new(start), requests: recording })
     });
     recorded.unwrap();
-    let mut twins = SingleAndShardedClusters::start(shards, requests[0].0).await;
+    let mut clusters = SingleAndShardedClusters::start(shards, requests[0].0).await;
     let mut result = Ok(());
     for (clock, request) in requests {
-        twins.clock.0.store(clock, Ordering::Relaxed);
+        clusters.clock.0.store(clock, Ordering::Relaxed);
         if let Some(request) = request.filter(|_| result.is_ok()) {
-            result = send_supported(&mut twins, request).await;
+            result = send_supported(&mut clusters, request).await;
         }
     }
     if result.is_ok() {
-        result = twins.compare(timeout).await;
+        result = clusters.compare(timeout).await;
     }
-    twins.stop().await;
+    clusters.stop().await;
     result
 }
 

@@ -1,6 +1,8 @@
 //! Takings loans whose sales come from other shards, and security whose parties are on them.
 
-use super::twins::{Request, SingleAndShardedClusters, SingleNodeCluster, customer_on, post_of, reserve};
+use super::cluster_pair::{
+    Request, SingleAndShardedClusters, SingleNodeCluster, customer_on, post_of, reserve,
+};
 use crate::test_cluster::{BANK, pay};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::microfinance::{MicrofinanceAction, SecurityMessage};
@@ -10,18 +12,19 @@ use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
 
-async fn run(twins: &mut SingleAndShardedClusters, line: String, status: &str) {
-    twins.expect(Request::Json(line), &[status]).await;
+async fn run(clusters: &mut SingleAndShardedClusters, line: String, status: &str) {
+    clusters.expect(Request::Json(line), &[status]).await;
 }
 
 /// Posts a transfer and waits until both banks have the same balances.
-async fn post(twins: &mut SingleAndShardedClusters, transfer: Transfer) {
-    twins.expect(Request::Transfers(vec![transfer]), &["created"]).await;
-    twins.compare(Duration::from_mins(1)).await.unwrap();
+async fn post(clusters: &mut SingleAndShardedClusters, transfer: Transfer) {
+    clusters.expect(Request::Transfers(vec![transfer]), &["created"]).await;
+    clusters.compare(Duration::from_mins(1)).await.unwrap();
 }
 
-async fn repaid_amount(twins: &SingleAndShardedClusters) -> String {
-    let reply = twins.sharded.client.execute(r#"{"op":"lookup_takings_loans","ids":[400]}"#).await.unwrap();
+async fn repaid_amount(clusters: &SingleAndShardedClusters) -> String {
+    let reply =
+        clusters.sharded.client.execute(r#"{"op":"lookup_takings_loans","ids":[400]}"#).await.unwrap();
     serde_json::from_str::<Value>(&reply).unwrap()["results"][0]["repaid"].as_str().unwrap().to_owned()
 }
 
@@ -41,28 +44,29 @@ fn guarantee(borrower: AccountId, guarantor: AccountId) -> String {
 async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
     let customers = [(1, 0), (1, 1), (2, 0)].map(|(shard, index)| customer_on(shard, 2, index));
     let [vendor, neighbour, buyer] = customers;
-    let mut twins = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
-    run(&mut twins, r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created").await;
-    run(&mut twins, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
-    run(&mut twins, disburse(vendor), "created").await;
-    run(&mut twins, disburse(buyer), "loan_exists").await;
-    let as_ordinary = twins.sharded.client.execute(r#"{"op":"lookup_loans","ids":[400]}"#).await.unwrap();
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
+    run(&mut clusters, r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created").await;
+    run(&mut clusters, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
+    run(&mut clusters, disburse(vendor), "created").await;
+    run(&mut clusters, disburse(buyer), "loan_exists").await;
+    let as_ordinary = clusters.sharded.client.execute(r#"{"op":"lookup_loans","ids":[400]}"#).await.unwrap();
     assert!(as_ordinary.contains(r#""results":[null]"#), "{as_ordinary}");
-    run(&mut twins, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "loan_not_found").await;
-    run(&mut twins, guarantee(vendor, neighbour), "created").await;
-    run(&mut twins, guarantee(vendor, buyer), "created").await;
+    run(&mut clusters, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "loan_not_found")
+        .await;
+    run(&mut clusters, guarantee(vendor, neighbour), "created").await;
+    run(&mut clusters, guarantee(vendor, buyer), "created").await;
 
-    post(&mut twins, pay(10, buyer, vendor, 10_000)).await;
-    post(&mut twins, reserve(11, buyer, vendor, 20_000)).await;
-    assert_eq!(repaid_amount(&twins).await, "1300");
-    post(&mut twins, post_of(12, 11)).await;
-    assert_eq!(repaid_amount(&twins).await, "3900");
+    post(&mut clusters, pay(10, buyer, vendor, 10_000)).await;
+    post(&mut clusters, reserve(11, buyer, vendor, 20_000)).await;
+    assert_eq!(repaid_amount(&clusters).await, "1300");
+    post(&mut clusters, post_of(12, 11)).await;
+    assert_eq!(repaid_amount(&clusters).await, "3900");
     for (sale, amount, left) in [(10, 10_000, "2600"), (12, 20_000, "0")] {
         let id = reversal_id(TransferId::new(sale)).get();
-        post(&mut twins, Transfer { user_data_128: sale, ..pay(id, vendor, buyer, amount) }).await;
-        assert_eq!(repaid_amount(&twins).await, left);
+        post(&mut clusters, Transfer { user_data_128: sale, ..pay(id, vendor, buyer, amount) }).await;
+        assert_eq!(repaid_amount(&clusters).await, left);
     }
-    twins.finish().await;
+    clusters.finish().await;
 }
 
 /// Returns the loan's security, and the balances and the security of the accounts.
@@ -81,13 +85,13 @@ async fn describe_loan_security(bank: &SingleNodeCluster, accounts: &[AccountId]
 
 /// Waits until both banks show the same security.
 async fn wait_for_same_loan_security(
-    twins: &SingleAndShardedClusters,
+    clusters: &SingleAndShardedClusters,
     accounts: &[AccountId],
 ) -> Vec<String> {
     let (expected, deadline) =
-        (describe_loan_security(&twins.single, accounts).await, Instant::now() + Duration::from_mins(1));
+        (describe_loan_security(&clusters.single, accounts).await, Instant::now() + Duration::from_mins(1));
     loop {
-        let found = describe_loan_security(&twins.sharded, accounts).await;
+        let found = describe_loan_security(&clusters.sharded, accounts).await;
         if found == expected || Instant::now() >= deadline {
             assert_eq!(found, expected);
             return found;
@@ -100,7 +104,7 @@ async fn wait_for_same_loan_security(
 async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
     let customers = [(1, 0), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index));
     let [vendor, guarantor, leader] = customers;
-    let mut twins = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
     let on_loan =
         |op: &str, fields: &str| format!(r#"{{"op":"{op}","account_id":"{vendor}","loan_id":400{fields}}}"#);
     let item = |amount: u32| format!(r#","owner_account_id":"{leader}","collateral_id":7,"amount":{amount}"#);
@@ -123,29 +127,29 @@ async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
         (on_loan("secure_by_group", ""), "created"),
         (format!(r#"{{"op":"set_group","account_id":"{leader}","members":[]}}"#), "group_has_loans"),
     ] {
-        run(&mut twins, line, status).await;
+        run(&mut clusters, line, status).await;
     }
-    twins.expect(Request::Transfers(vec![pay(10, guarantor, BANK, 49_001)]), &["exceeds_holds"]).await;
+    clusters.expect(Request::Transfers(vec![pay(10, guarantor, BANK, 49_001)]), &["exceeds_holds"]).await;
     // No client waits for the release that this sale causes: 1,300 of 11,400 is repaid, so 114 of 1,000 is released.
-    twins.expect(Request::Transfers(vec![pay(11, BANK, vendor, 10_000)]), &["created"]).await;
-    assert!(wait_for_same_loan_security(&twins, &customers).await[2].contains(r#""held":"886""#));
+    clusters.expect(Request::Transfers(vec![pay(11, BANK, vendor, 10_000)]), &["created"]).await;
+    assert!(wait_for_same_loan_security(&clusters, &customers).await[2].contains(r#""held":"886""#));
 
-    twins.expect(Request::Transfers(vec![pay(12, vendor, BANK, 68_700)]), &["created"]).await;
-    run(&mut twins, r#"{"op":"day_end","through":"2026-05-04"}"#.to_owned(), "created").await;
+    clusters.expect(Request::Transfers(vec![pay(12, vendor, BANK, 68_700)]), &["created"]).await;
+    run(&mut clusters, r#"{"op":"day_end","through":"2026-05-04"}"#.to_owned(), "created").await;
     let call = on_loan("call_guarantee", &format!(r#","id":1,"guarantor_account_id":"{guarantor}""#));
     for (line, status) in
         [(call.clone(), "created"), (call, "exists"), (on_loan("call_group", r#","id":2"#), "created")]
     {
-        run(&mut twins, line, status).await;
+        run(&mut clusters, line, status).await;
     }
-    assert_eq!(wait_for_same_loan_security(&twins, &customers).await[4..], ["0", "49114", "40786"]);
+    assert_eq!(wait_for_same_loan_security(&clusters, &customers).await[4..], ["0", "49114", "40786"]);
 
     let act = AgreementAction::Microfinance(MicrofinanceAction::Message(Box::new(
         SecurityMessage::outbox_query(400),
     )));
     let order = AgreementOrder { account_id: vendor, effective_on: BusinessDate::default(), act };
     let rejection =
-        twins.sharded.send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode())).await;
+        clusters.sharded.send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode())).await;
     assert!(rejection.unwrap_err().contains("only the cluster itself"));
-    twins.stop().await;
+    clusters.stop().await;
 }

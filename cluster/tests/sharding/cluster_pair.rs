@@ -209,15 +209,15 @@ impl SingleAndShardedClusters {
 
     /// Starts clusters with a bank account and customers who have `balance` each and cannot overdraw.
     pub(super) async fn with_customers(shards: u32, customers: &[AccountId], balance: u128) -> Self {
-        let mut twins = Self::start(shards, START_TIME_NS).await;
+        let mut clusters = Self::start(shards, START_TIME_NS).await;
         let account =
             |id, flags| Account { id, ledger: CNY, code: Code::new(2), flags, ..Account::default() };
         let accounts = customers.iter().map(|id| account(*id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS));
         let bank = Account { code: Code::new(3), ..account(BANK, AccountFlags::NONE) };
-        twins.send(Request::Accounts(accounts.chain([bank]).collect())).await.unwrap();
+        clusters.send(Request::Accounts(accounts.chain([bank]).collect())).await.unwrap();
         let funds = (1_000_000..).zip(customers).map(|(id, customer)| pay(id, BANK, *customer, balance));
-        twins.send(Request::Transfers(funds.collect())).await.unwrap();
-        twins
+        clusters.send(Request::Transfers(funds.collect())).await.unwrap();
+        clusters
     }
 
     /// Sends a request to both clusters. Returns the statuses, or their difference.
