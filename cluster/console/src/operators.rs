@@ -1,6 +1,6 @@
 //! Operator pages: problems and their remedies, nodes and shards, and events.
 //!
-//! Problems are detected by [`fen_api::troubles`], as in `fen cluster status`. Changes use the same requests
+//! Problems are detected by [`fen_api::problems`], as in `fen cluster status`. Changes use the same requests
 //! as the CLI commands.
 
 mod capacity;

@@ -95,12 +95,12 @@ impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
 }
 
 impl PeerClientFactory {
-    fn create_peer_client(&self, target: u64, node: &Peer, lane: StreamKind) -> PeerClient {
-        let link = |lane| self.links.link_to(NodeId(target), &node.address, lane);
+    fn create_peer_client(&self, target: u64, node: &Peer, data_stream: StreamKind) -> PeerClient {
+        let link = |stream| self.links.link_to(NodeId(target), &node.address, stream);
         PeerClient {
             group: self.group,
             control: link(StreamKind::Control),
-            data_link: link(lane),
+            data_link: link(data_stream),
             heartbeats_only: false,
             is_deferrable: self.is_deferrable,
             activity: self.activity.clone(),

@@ -24,8 +24,8 @@ mod streams;
 
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
-use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
+use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
 use sender::{StepSender, TargetShardResponses};
 use std::sync::Arc;
@@ -49,7 +49,7 @@ enum DriverTaskResult {
 pub(crate) struct CrossShardDriver {
     router: ShardRouter,
     proposer: Proposer,
-    board: Arc<CrossShardOutcomeBoard>,
+    tracker: Arc<CrossShardTracker>,
     sender: StepSender,
     work: TermWork,
 }
@@ -76,9 +76,9 @@ struct TermWork {
 
 impl CrossShardDriver {
     /// Spawns the task, which ends when the group stops.
-    pub(crate) fn start(router: ShardRouter, proposer: Proposer, board: Arc<CrossShardOutcomeBoard>) {
+    pub(crate) fn start(router: ShardRouter, proposer: Proposer, tracker: Arc<CrossShardTracker>) {
         let sender = StepSender::new(router.clone(), proposer.clone());
-        tokio::spawn(Self { router, proposer, board, sender, work: TermWork::default() }.run());
+        tokio::spawn(Self { router, proposer, tracker, sender, work: TermWork::default() }.run());
     }
 
     async fn run(mut self) {
@@ -117,7 +117,7 @@ impl CrossShardDriver {
         let mut completed = tokio::select! {
             biased;
             Some(completed) = self.work.tasks.join_next() => Some(completed),
-            () = self.board.wait_for_due_step(), if paused_until.is_none() => None,
+            () = self.tracker.wait_for_due_step(), if paused_until.is_none() => None,
             () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
@@ -130,7 +130,7 @@ impl CrossShardDriver {
     async fn queue_due_transfers(&mut self) -> Result<(), ServeError> {
         let work = &mut self.work;
         let is_recent = work.scanned_at.is_some_and(|at| at.elapsed() < CROSS_SHARD_POLL_INTERVAL);
-        if is_recent && self.board.last_sequence() == work.cursor {
+        if is_recent && self.tracker.last_sequence() == work.cursor {
             return Ok(());
         }
         loop {
@@ -207,7 +207,7 @@ impl TermWork {
             }
         };
         if let Err(error) = result {
-            tracing::debug!(fault = %error, "cross-shard step failed; it will be retried");
+            tracing::debug!(%error, "cross-shard step failed; it will be retried");
             self.reset_scan();
         }
     }

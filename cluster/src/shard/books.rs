@@ -27,9 +27,9 @@ pub(crate) use customers::CustomerView;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
-use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
+use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::id_entries;
 use crate::shard::id_records::ForwardingRecords;

@@ -38,7 +38,7 @@
 //! this attempt or an earlier one.
 //!
 //! **Limits.** Once [`table::IN_FLIGHT_MAX`] transfers wait for a step on one target shard, a batch that starts
-//! another transfer to that shard gets `Busy` (see [`outcome_board`]). Posts, voids and transfers to other shards
+//! another transfer to that shard gets `Busy` (see [`tracker`]). Posts, voids and transfers to other shards
 //! are admitted regardless, and reservations that wait for their client do not count. The amount of a transfer
 //! is limited too (`books/amount_limit.rs`).
 //!
@@ -49,11 +49,11 @@
 //! `tests/cross_shard.rs` (three nodes whose leaders are killed). `testing/sim/tests/cross_shard_model.rs` checks a
 //! model of the protocol exhaustively.
 
-pub mod outcome_board;
 pub mod requesters;
 pub mod steps;
 pub(crate) mod submit;
 pub mod table;
+pub mod tracker;
 
 #[cfg(test)]
 mod tests;

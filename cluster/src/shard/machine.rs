@@ -23,9 +23,9 @@ use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
 use crate::shard::books::{ClockSlew, ShardLedger, split_command};
-use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
+use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::customer_records::{self, RecordPages};
 use crate::shard::id_records::{self, ForwardingRecords};
 use crate::shard::lending_quotas;
@@ -85,7 +85,7 @@ pub struct ShardMachine {
     behaviour_max: u16,
     shard_folder: ShardDir,
     books: ShardLedger,
-    board: Arc<CrossShardOutcomeBoard>,
+    tracker: Arc<CrossShardTracker>,
     sealer: ChunkSealer,
     checkpoint_writer: CheckpointWriter,
     /// The disk space handle that its workers wait on. Closed when the state machine is dropped.
@@ -164,7 +164,7 @@ impl ShardMachine {
         let (sealer, sealed) = ChunkSealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
         let checkpoint_writer =
             CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
-        let (board, next_expiry, aligned) = Default::default();
+        let (tracker, next_expiry, aligned) = Default::default();
         let mut clearing = ClearingSlots::default();
         clearing.update(&books);
         let cut = Arc::new(clearing.build_snapshot_cut(&books));
@@ -174,7 +174,7 @@ impl ShardMachine {
             behaviour_max,
             shard_folder,
             books,
-            board,
+            tracker,
             sealer,
             checkpoint_writer,
             disk_space,
@@ -242,9 +242,9 @@ impl ShardMachine {
         self.next_expiry.clone()
     }
 
-    /// Returns the board on which pending cross-shard steps and their outcomes are published.
-    pub fn shared_cross_shard_outcomes(&self) -> Arc<CrossShardOutcomeBoard> {
-        self.board.clone()
+    /// Returns the tracker of pending cross-shard steps and their outcomes.
+    pub fn shared_cross_shard_outcomes(&self) -> Arc<CrossShardTracker> {
+        self.tracker.clone()
     }
 
     /// Returns the shard for reading.
@@ -268,7 +268,7 @@ impl ShardMachine {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.next_expiry.store(next.unwrap_or(u64::MAX), Ordering::Relaxed);
-        self.board.publish_table_state(self.books.cross_shard_transfers());
+        self.tracker.publish_table_state(self.books.cross_shard_transfers());
     }
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
@@ -554,7 +554,7 @@ impl StateMachine for ShardMachine {
             }
         };
         self.publish_expiry_and_transfers();
-        self.board.deliver_results(self.books.take_settled());
+        self.tracker.deliver_results(self.books.take_settled());
         Ok(MachineResponse(packed.freeze()))
     }
 
@@ -660,7 +660,7 @@ impl StateMachine for ShardMachine {
         });
         let next = unpacked.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))?;
         next.activate(&self.shard_folder)?;
-        let (expiry, board) = (self.next_expiry.clone(), self.board.clone());
+        let (expiry, tracker) = (self.next_expiry.clone(), self.tracker.clone());
         let (witness, repairer, failures) =
             (self.witness.take(), self.repairer.take(), self.failures.clone());
         let books = (next, journal);
@@ -674,7 +674,7 @@ impl StateMachine for ShardMachine {
         let opened =
             opened.with_apply_observer(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
-        (self.next_expiry, self.board) = (expiry, board);
+        (self.next_expiry, self.tracker) = (expiry, tracker);
         self.release_unserved_memory();
         self.publish_expiry_and_transfers();
         if self.meta != state_snapshot.meta {

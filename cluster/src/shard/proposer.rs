@@ -17,8 +17,8 @@ use crate::error::ServeError;
 use crate::shard::audit_cache::AuditCache;
 use crate::shard::books::{WRONG_SHARD, parse_rejection};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
-use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::steps;
+use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::id_entries;
 use crate::shard::kind;
 use crate::shard::new_ids::{AnnouncedIds, IdAnnouncementGuard};
@@ -99,7 +99,7 @@ pub struct Proposer {
     step_queue: mpsc::Sender<QueuedCommand>,
     step_memory_budget: Arc<Semaphore>,
     next_expiry: Arc<AtomicU64>,
-    outcomes: Arc<CrossShardOutcomeBoard>,
+    outcomes: Arc<CrossShardTracker>,
     clock: Arc<dyn ProposalClock>,
     executor: Executor,
     lookup: Option<Arc<Lookup>>,
@@ -123,7 +123,7 @@ impl Proposer {
     pub fn start(
         group: ReplicationGroup<ShardMachine>,
         next_expiry: Arc<AtomicU64>,
-        outcomes: Arc<CrossShardOutcomeBoard>,
+        outcomes: Arc<CrossShardTracker>,
         (node, NodeEnvironment { clock, executor, indexes: data_dir, .. }): (NodeId, NodeEnvironment),
         (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
     ) -> Self {
@@ -191,7 +191,7 @@ impl Proposer {
     }
 
     /// Returns the outcomes of cross-shard transfers that the state machine reports.
-    pub(crate) fn outcomes(&self) -> &CrossShardOutcomeBoard {
+    pub(crate) fn outcomes(&self) -> &CrossShardTracker {
         &self.outcomes
     }
 

@@ -2,9 +2,9 @@
 //! the target shard's decision, and removes completed transfers. See `cross_shard_transfer.rs`.
 
 use super::{ShardLedger, invalid_entry};
-use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_book::clearing::{self, Step, step_id};

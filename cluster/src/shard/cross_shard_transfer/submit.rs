@@ -3,10 +3,8 @@
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::shard::cross_shard_transfer::outcome_board::{
-    CrossShardOutcomeBoard, OutcomeListener, TransferMilestone,
-};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
+use crate::shard::cross_shard_transfer::tracker::{CrossShardTracker, OutcomeListener, TransferMilestone};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
@@ -45,7 +43,7 @@ struct AwaitedOutcomes {
 }
 
 impl AwaitedOutcomes {
-    fn listen(board: &CrossShardOutcomeBoard, events: &[Transfer], submitted: &[usize]) -> Self {
+    fn listen(tracker: &CrossShardTracker, events: &[Transfer], submitted: &[usize]) -> Self {
         let (mut positions, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
@@ -54,7 +52,7 @@ impl AwaitedOutcomes {
                 all.push((id, milestone));
             });
         }
-        Self { listener: board.register_listener(&all), positions, received: vec![[None; 2]; events.len()] }
+        Self { listener: tracker.register_listener(&all), positions, received: vec![[None; 2]; events.len()] }
     }
 
     /// Waits for an event to reach a milestone and returns the result.
@@ -74,16 +72,16 @@ impl AwaitedOutcomes {
 /// Executes a batch of `out`. Every result is final or [`EventDisposition::Known`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
-    board: &CrossShardOutcomeBoard,
+    tracker: &CrossShardTracker,
     body: Bytes,
 ) -> Result<Bytes, ServeError> {
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
         ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
     })?;
-    if !board.can_admit_batch(&events) {
+    if !tracker.can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let results = run_batch(proposer, board, &body, &events).await?;
+    let results = run_batch(proposer, tracker, &body, &events).await?;
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -121,7 +119,7 @@ fn encode_selected_events(events: &[Transfer], indexes: &[usize]) -> Bytes {
 
 async fn run_batch(
     proposer: &Proposer,
-    board: &CrossShardOutcomeBoard,
+    tracker: &CrossShardTracker,
     batch: &Bytes,
     events: &[Transfer],
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
@@ -132,7 +130,7 @@ async fn run_batch(
     let mut remaining: Vec<usize> = (0..events.len()).collect();
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
-        let mut outcomes = AwaitedOutcomes::listen(board, events, &remaining);
+        let mut outcomes = AwaitedOutcomes::listen(tracker, events, &remaining);
         let body = if remaining.len() == events.len() {
             batch.clone()
         } else {

@@ -4,8 +4,8 @@
 
 use super::*;
 use crate::entry_batch::EntryBatchPacker;
-use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision};
+use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
 use crate::shard::kind;
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,

@@ -1,20 +1,20 @@
 //! Tests of backpressure, the amount limit, and conflicts between ids.
 
 use super::*;
-use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, IN_FLIGHT_MAX};
+use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 
 const CROSS_SHARD_LIMIT: u128 = 1 << 80;
 
 #[test]
 fn backpressure_applies_only_to_new_transfers_to_a_congested_shard() {
-    let (board, mut table) = (CrossShardOutcomeBoard::default(), CrossShardTable::default());
+    let (tracker, mut table) = (CrossShardTracker::default(), CrossShardTable::default());
     let transfer = |id| plain_transfer(id, customer_account_id(1, 0), customer_account_id(2, 0), 1);
     let admitted = |table: &CrossShardTable| {
-        board.publish_table_state(table);
+        tracker.publish_table_state(table);
         let post = with_flags(TransferFlags::POST_PENDING_TRANSFER, transfer(0));
         let [to_second, to_third] = [2, 3].map(|target| steps::mark_cross_shard(&transfer(0), target));
-        [to_second, to_third, post, transfer(0)].map(|event| board.can_admit_batch(&[event]))
+        [to_second, to_third, post, transfer(0)].map(|event| tracker.can_admit_batch(&[event]))
     };
     for id in (1..).take(IN_FLIGHT_MAX) {
         table.insert(CrossShardTransfer::new_reserved(transfer(id), 2));

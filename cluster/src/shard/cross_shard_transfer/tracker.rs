@@ -132,7 +132,7 @@ impl WaitingListeners {
 
 /// Shared state between a shard's state machine and its node's tasks. See the module documentation.
 #[derive(Default)]
-pub struct CrossShardOutcomeBoard {
+pub struct CrossShardTracker {
     open: AtomicUsize,
     last_sequence: AtomicU64,
     /// The target shards to which no new transfer is admitted.
@@ -145,7 +145,7 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl CrossShardOutcomeBoard {
+impl CrossShardTracker {
     /// Publishes the state of the machine's cross-shard transfers.
     pub fn publish_table_state(&self, table: &CrossShardTable) {
         self.open.store(table.len(), Ordering::Relaxed);
@@ -278,49 +278,49 @@ mod tests {
 
     #[test]
     fn results_reach_exactly_their_listeners() {
-        let (board, id) = (CrossShardOutcomeBoard::default(), TransferId::new);
+        let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
         let decision = |number| (id(number), TransferMilestone::Decision);
-        let first = board.register_listener(&[
+        let first = tracker.register_listener(&[
             decision(1),
             decision(2),
             (id(2), TransferMilestone::End),
             decision(1),
         ]);
-        let second = board.register_listener(&[decision(2), decision(3)]);
-        board.deliver_results(vec![
+        let second = tracker.register_listener(&[decision(2), decision(3)]);
+        tracker.deliver_results(vec![
             (TransferMilestone::Decision, id(2), sample_result(7)),
             (TransferMilestone::Decision, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
-        let third = board.register_listener(&[decision(2), decision(1)]);
+        let third = tracker.register_listener(&[decision(2), decision(1)]);
         drop(first);
         let deliver_one = |milestone, number, status| {
-            board.deliver_results(vec![(milestone, id(number), sample_result(status))])
+            tracker.deliver_results(vec![(milestone, id(number), sample_result(status))])
         };
         deliver_one(TransferMilestone::Decision, 1, 5);
         deliver_one(TransferMilestone::End, 2, 6);
         deliver_one(TransferMilestone::Decision, 2, 0);
         assert_eq!((received_outcomes(&second), received_outcomes(&third)), (vec![], vec![(1, 5), (0, 0)]));
         drop((second, third));
-        let waiting = lock_ignoring_poison(&board.waiting);
+        let waiting = lock_ignoring_poison(&tracker.waiting);
         assert!(waiting.index.is_empty() && waiting.inboxes.is_empty(), "no listener remains");
     }
 
     #[test]
     fn listeners_for_one_event_share_an_index_slot() {
-        let (board, hold) = (CrossShardOutcomeBoard::default(), TransferId::new(5));
+        let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
         let milestones = vec![(hold, TransferMilestone::Decision); 8_189];
         let listeners = [
-            board.register_listener(&milestones),
-            board.register_listener(&milestones[..3]),
-            board.register_listener(&milestones),
+            tracker.register_listener(&milestones),
+            tracker.register_listener(&milestones[..3]),
+            tracker.register_listener(&milestones),
         ];
-        assert_eq!(lock_ignoring_poison(&board.waiting).index.len(), 1);
+        assert_eq!(lock_ignoring_poison(&tracker.waiting).index.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
-        board.deliver_results(vec![
+        tracker.deliver_results(vec![
             (TransferMilestone::End, hold, sample_result(1)),
             (TransferMilestone::Decision, hold, sample_result(7)),
         ]);
@@ -331,6 +331,6 @@ mod tests {
         };
         assert_eq!(sorted_results(&second), [(0, 7), (1, 7), (2, 7)]);
         assert_eq!(sorted_results(&third), (0..8_189).map(|position| (position, 7)).collect::<Vec<_>>());
-        assert!(lock_ignoring_poison(&board.waiting).index.is_empty());
+        assert!(lock_ignoring_poison(&tracker.waiting).index.is_empty());
     }
 }
