@@ -160,8 +160,8 @@ fn decode_segment(bytes: &[u8]) {
     for position in [0, 255, 256, 65_535] {
         drop(segment.read_record(position));
     }
-    for touch in segment.touched_accounts().take(3).flatten() {
-        drop(segment.entry_positions(&touch));
+    for segment_account in segment.referenced_accounts().take(3).flatten() {
+        drop(segment.entry_positions(&segment_account));
     }
 }
 

@@ -207,7 +207,7 @@ pub struct Restore {
     limits: PagedTable<crate::accounts::LimitRecord, { per_page::<crate::accounts::LimitRecord>() }>,
     pendings: PagedTable<Pending, { per_page::<Pending>() }>,
     records: PagedTable<Transfer, { per_page::<Transfer>() }>,
-    touches: PagedTable<OpeningBalance, { per_page::<OpeningBalance>() }>,
+    opening_balances: PagedTable<OpeningBalance, { per_page::<OpeningBalance>() }>,
     part_posts: PagedTable<PartPost, { per_page::<PartPost>() }>,
     loans: Vec<u8>,
     loan_tables: LoanTables,
@@ -315,7 +315,7 @@ impl Restore {
             Some(Table::Limits) => self.limits.restore_page(bytes),
             Some(Table::Pendings) => self.pendings.restore_page(bytes),
             Some(Table::Records) => self.records.restore_page(bytes),
-            Some(Table::Touches) => self.touches.restore_page(bytes),
+            Some(Table::Touches) => self.opening_balances.restore_page(bytes),
             Some(Table::PartPosts) => self.part_posts.restore_page(bytes),
             Some(Table::Loans) => self.loans.extend_from_slice(bytes),
             Some(Table::LoanRecords) => self.loan_tables.restore_records(bytes),
@@ -371,7 +371,7 @@ impl Restore {
         finish_table("limits", &mut self.limits, header.limits)?;
         finish_table("pending transfers", &mut self.pendings, header.pendings)?;
         finish_table("records", &mut self.records, header.records)?;
-        finish_table("touches", &mut self.touches, header.touches)?;
+        finish_table("touches", &mut self.opening_balances, header.touches)?;
         finish_table("partial posts", &mut self.part_posts, header.part_posts)?;
         let loan_bytes = usize::try_from(header.loan_bytes).unwrap_or(usize::MAX);
         let loans = self.loans.get(..loan_bytes);
@@ -397,9 +397,9 @@ impl Restore {
         }
         let mut records = Vec::with_capacity(crate::CHUNK_RECORDS);
         records.extend(self.records.iter());
-        let touches = self.touches.iter().copied().collect();
+        let opening_balances = self.opening_balances.iter().copied().collect();
         let part_posts = self.part_posts.iter().copied().collect();
-        let chunk = Chunk { number: header.chunk, records, touches, slots, part_posts };
+        let chunk = Chunk { number: header.chunk, records, touches: opening_balances, slots, part_posts };
         Ok(Book {
             pendings: Pendings::restore(self.pendings),
             tail: Tail::restore(chunk, header.last_transfer_stamp),

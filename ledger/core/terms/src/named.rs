@@ -92,24 +92,24 @@ macro_rules! named {
             }
         }
     };
-    ($(#[$doc:meta])* $name:ident: $stored:ident, $($told:ident),+ { $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $text:literal, $($more:literal),+;)* }) => {
+    ($(#[$doc:meta])* $name:ident: $stored:ident, $($accessor:ident),+ { $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $text:literal, $($more:literal),+;)* }) => {
         $crate::named! {
             $(#[$doc])* $name: $stored { $($(#[$variant_doc])* $variant = $number, $text;)* }
         }
-        $crate::named! { @told $name [$($told)+] $([$variant $($more)+])* }
+        $crate::named! { @accessors $name [$($accessor)+] $([$variant $($more)+])* }
     };
-    (@told $name:ident [$told:ident $($others:ident)*] $([$variant:ident $text:literal $($more:literal)*])*) => {
+    (@accessors $name:ident [$accessor:ident $($others:ident)*] $([$variant:ident $text:literal $($more:literal)*])*) => {
         impl $name {
-            #[doc = concat!("Its ", stringify!($told), ", as human-readable text.")]
-            pub const fn $told(self) -> &'static str {
+            #[doc = concat!("Returns the ", stringify!($accessor), " as human-readable text.")]
+            pub const fn $accessor(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text,)*
                 }
             }
         }
-        $crate::named! { @told $name [$($others)*] $([$variant $($more)*])* }
+        $crate::named! { @accessors $name [$($others)*] $([$variant $($more)*])* }
     };
-    (@told $name:ident [] $([$variant:ident])*) => {};
+    (@accessors $name:ident [] $([$variant:ident])*) => {};
     ($(#[$doc:meta])* $name:ident: $stored:ident { $($(#[$variant_doc:meta])* $variant:ident = $number:literal, $text:literal;)* }
         others { $($(#[$other_doc:meta])* $other:ident($status:ident) = $from:literal;)+ }) => {
         $(#[$doc])*

@@ -51,14 +51,14 @@ impl Workload {
         usize::try_from(self.random() % u64::try_from(bound).expect("small")).expect("small")
     }
 
-    fn touch(&mut self, index: usize, chunk: &mut Chunk, ids: &mut Vec<AccountId>) -> AccountSlot {
+    fn register_account(&mut self, index: usize, chunk: &mut Chunk, ids: &mut Vec<AccountId>) -> AccountSlot {
         let slot = AccountSlot::new(u32::try_from(index).expect("small"));
         let account = &mut self.accounts[index];
         if account.reserved != chunk.number + 1 {
-            let touch =
+            let opening_balance =
                 OpeningBalance { opening: account.balances(), slot, previous: account.reserved, reserved: 0 };
             account.reserved = chunk.number + 1;
-            chunk.touches.push(touch);
+            chunk.touches.push(opening_balance);
             ids.push(account.id);
         }
         slot
@@ -79,7 +79,7 @@ impl Workload {
             self.transfers += 1;
             let debit = self.below(self.accounts.len());
             let credit = (debit + 1 + self.below(self.accounts.len() - 1)) % self.accounts.len();
-            let slots = [debit, credit].map(|index| self.touch(index, &mut chunk, &mut ids));
+            let slots = [debit, credit].map(|index| self.register_account(index, &mut chunk, &mut ids));
             let amount = u128::from(self.random() % 100_000);
             self.accounts[debit].debits_posted =
                 Amount::new(self.accounts[debit].debits_posted.get() + amount);
@@ -147,8 +147,8 @@ fn segments(accounts: u32, ids: Ids) {
         }
     });
     let opening_balance_time = median(5, || {
-        for touch in chunk.touches.iter().take(10_000) {
-            black_box(segment.find_account(touch.slot).expect("failed to read an opening balance"));
+        for opening_balance in chunk.touches.iter().take(10_000) {
+            black_box(segment.find_account(opening_balance.slot).expect("failed to read an opening balance"));
         }
     });
     println!(

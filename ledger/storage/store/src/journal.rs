@@ -523,7 +523,7 @@ impl Journal {
     }
 
     /// Returns an account's sealed transfers, in the filter's order and up to its limit. `newest_chunk` is
-    /// the last sealed chunk that touches the account, or `None` if there is none. A later chunk also works
+    /// the last sealed chunk that references the account, or `None` if there is none. A later chunk also works
     /// but is slower. The account is identified by its slot, and `filter.account_id` is ignored.
     pub fn account_transfers(
         &self,

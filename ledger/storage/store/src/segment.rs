@@ -4,7 +4,7 @@
 //! header      magic, format, number                                    16 bytes
 //! blocks      256 records each: a head of packed columns, then rows     256 of them
 //! accounts    the accounts referenced, ordered by slot, 256 per page
-//! touches     opening balances, the previous segment, the blocks with entries; 256 per page
+//! openings    opening balances, the previous segment, the blocks with entries; 256 per page
 //! directory   section end offsets, block timestamps, zone, sums by ledger and code
 //! trailer     the directory's offset, number, format, magic            32 bytes
 //! ```
@@ -75,7 +75,7 @@ const MAGIC: [u8; 8] = *b"FEN-SEGM";
 const HEADER_BYTES: u32 = 16;
 /// The number of accounts in a page.
 const PAGE_ACCOUNTS: usize = 256;
-/// The maximum number of accounts in a segment: each record touches at most two.
+/// The maximum number of accounts in a segment: each record references at most two.
 const ACCOUNTS_MAX: usize = 2 * CHUNK_RECORDS;
 
 /// The SHA-256 of all bytes of a segment's file.
@@ -179,7 +179,7 @@ impl Segment {
         &self.directory.zone
     }
 
-    /// Returns the number of accounts that the segment touches.
+    /// Returns the number of accounts that the segment references.
     pub fn account_count(&self) -> u32 {
         self.directory.accounts
     }
@@ -251,8 +251,8 @@ impl Segment {
         self.read_account_row(number, &page, row).map(Some)
     }
 
-    /// Iterates over all accounts that the segment touches, in ascending slot order.
-    pub fn touched_accounts(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
+    /// Iterates over all accounts that the segment references, in ascending slot order.
+    pub fn referenced_accounts(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
         (0..self.directory.accounts).map(|reference| {
             let (number, row) = page_and_row(reference);
             self.read_account_row(number, &self.account_page(number)?, row)
@@ -267,9 +267,9 @@ impl Segment {
     ) -> Result<SegmentAccount, JournalError> {
         let part = FileSection::OpeningPage(number);
         let range = self.directory.opening_page(number).ok_or_else(|| self.missing_part_error(part))?;
-        let touches =
+        let opening_page =
             OpeningPage::read(&self.section_file(), number, self.directory.page_rows(number), &range)?;
-        let (opening, distance, blocks) = touches.decode_row(row);
+        let (opening, distance, blocks) = opening_page.decode_row(row);
         let previous = if distance == 0 {
             None
         } else {
@@ -283,7 +283,7 @@ impl Segment {
         Ok(SegmentAccount { id: page.id(row), slot: page.slot(row), reference, opening, previous, blocks })
     }
 
-    /// Calls `each` with the opening balances of every touched account, in reference order.
+    /// Calls `each` with the opening balances of every referenced account, in reference order.
     pub fn for_each_opening_balance(
         &self,
         each: &mut dyn FnMut(AccountSlot, Balances),
@@ -295,9 +295,9 @@ impl Segment {
                 .opening_page(number)
                 .ok_or_else(|| self.missing_part_error(FileSection::OpeningPage(number)))?;
             let rows = self.directory.page_rows(number);
-            let touches = OpeningPage::read(&self.section_file(), number, rows, &range)?;
+            let opening_page = OpeningPage::read(&self.section_file(), number, rows, &range)?;
             for row in 0..rows {
-                each(page.slot(row), touches.opening_balances(row));
+                each(page.slot(row), opening_page.opening_balances(row));
             }
         }
         Ok(())

@@ -55,7 +55,7 @@ enum SegmentSearch {
 pub struct EntriesQuery {
     /// The account's slot. The filter's `account_id` is ignored.
     pub slot: AccountSlot,
-    /// The last sealed chunk that touches the account, or `None` if there is none. A later chunk also works
+    /// The last sealed chunk that references the account, or `None` if there is none. A later chunk also works
     /// but is slower.
     pub newest_chunk: Option<u32>,
     /// The selection, order and limit of transfers.

@@ -97,15 +97,15 @@ impl Journal {
             }
             let open = self.segment_in_snapshot(&view, segment)?;
             let position = if segment == first { u32_to_usize(position) } else { 0 };
-            let mut touched: Vec<(AccountSlot, Balances)> =
+            let mut account_balances: Vec<(AccountSlot, Balances)> =
                 Vec::with_capacity(u32_to_usize(open.account_count()));
-            open.for_each_opening_balance(&mut |slot, balances| touched.push((slot, balances)))?;
+            open.for_each_opening_balance(&mut |slot, balances| account_balances.push((slot, balances)))?;
             for number in 0..position.div_ceil(BLOCK_RECORDS) {
                 let block = open.read_block(usize_to_u32(number))?;
                 let rows = (position - number * BLOCK_RECORDS).min(BLOCK_RECORDS);
-                post_rows(&block, rows, &mut touched);
+                post_rows(&block, rows, &mut account_balances);
             }
-            for (slot, balances) in touched {
+            for (slot, balances) in account_balances {
                 past_balances.insert_if_absent(slot, balances);
             }
         }
@@ -114,12 +114,12 @@ impl Journal {
 }
 
 /// Applies the first rows of a block to all their accounts, which are indexed by reference.
-fn post_rows(block: &RecordBlock, rows: usize, touched: &mut [(AccountSlot, Balances)]) {
+fn post_rows(block: &RecordBlock, rows: usize, account_balances: &mut [(AccountSlot, Balances)]) {
     for row in 0..rows {
         for (reference, side) in
             block.account_references(row).into_iter().zip([AccountSide::Debit, AccountSide::Credit])
         {
-            if let Some((_, balances)) = touched.get_mut(u32_to_usize(reference)) {
+            if let Some((_, balances)) = account_balances.get_mut(u32_to_usize(reference)) {
                 apply_row(balances, block, row, side);
             }
         }

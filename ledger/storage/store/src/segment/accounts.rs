@@ -86,7 +86,7 @@ impl BlockSet {
     }
 }
 
-/// A segment's data for one account that it touches.
+/// A segment's data for one account that it references.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SegmentAccount {
     /// The account's id.
@@ -97,7 +97,7 @@ pub struct SegmentAccount {
     pub reference: u32,
     /// The account's balances before the segment's first record.
     pub opening: Balances,
-    /// The nearest older segment that touches the account.
+    /// The nearest older segment that references the account.
     pub previous: Option<u32>,
     /// The blocks that contain the account's entries.
     pub blocks: BlockSet,
@@ -106,7 +106,7 @@ pub struct SegmentAccount {
 /// An account to be encoded.
 pub(crate) struct AccountRow<'a> {
     pub(crate) id: AccountId,
-    pub(crate) touch: OpeningBalance,
+    pub(crate) opening_balance: OpeningBalance,
     /// The block numbers, ascending and distinct.
     pub(crate) blocks: &'a [u8],
 }
@@ -121,7 +121,7 @@ pub(crate) fn encode_account_page(accounts: &[AccountRow<'_>], number: u32, segm
     let start = out.len();
     let mut columns = [[0u64; PAGE_ACCOUNTS]; 3];
     for (row, account) in accounts.iter().enumerate() {
-        let slot = u64::from(account.touch.slot.get());
+        let slot = u64::from(account.opening_balance.slot.get());
         columns[SLOT_COLUMN][row] = slot;
         columns[ID_MINUS_SLOT][row] = low_half(account.id.get()).wrapping_sub(slot);
         columns[ID_HIGH][row] = high_half(account.id.get());
@@ -157,8 +157,8 @@ impl OpeningRows {
     ) {
         let start = out.len();
         for (row, account) in accounts.iter().enumerate() {
-            self.values[PREVIOUS_DISTANCE][row] = chunks_back(segment, account.touch.previous);
-            let opening = &account.touch.opening;
+            self.values[PREVIOUS_DISTANCE][row] = chunks_back(segment, account.opening_balance.previous);
+            let opening = &account.opening_balance.opening;
             let balances = [
                 opening.debits_pending,
                 opening.debits_posted,

@@ -33,8 +33,8 @@ pub(crate) fn encode_and_visit(
 ) -> Vec<u8> {
     assert_eq!(chunk.records.len(), CHUNK_RECORDS, "only a full chunk is sealed");
     assert_eq!(chunk.slots.len(), CHUNK_RECORDS, "every record has its accounts' slots");
-    assert_eq!(chunk.touches.len(), account_ids.len(), "every touched account has its id");
-    assert!(account_ids.len() <= ACCOUNTS_MAX, "a record touches at most two accounts");
+    assert_eq!(chunk.touches.len(), account_ids.len(), "every referenced account has its id");
+    assert!(account_ids.len() <= ACCOUNTS_MAX, "a record references at most two accounts");
     let mut encoder = SegmentEncoder::new(chunk, account_ids);
     let mut out = Vec::with_capacity(CHUNK_RECORDS * 56 + account_ids.len() * 48);
     out.extend_from_slice(&MAGIC);
@@ -142,7 +142,7 @@ impl AccountBlockLists {
 /// A chunk with its accounts sorted. The lists are indexed by reference, that is, in slot order.
 struct SegmentEncoder<'a> {
     chunk: &'a Chunk,
-    touches: Vec<&'a OpeningBalance>,
+    opening_balances: Vec<&'a OpeningBalance>,
     ids: Vec<AccountId>,
     /// The references of each record's debit and credit accounts. One past the last reference means "no
     /// account".
@@ -156,11 +156,13 @@ impl<'a> SegmentEncoder<'a> {
     /// Each step is a short loop over one table, so that the cache misses of many accounts overlap.
     fn new(chunk: &'a Chunk, account_ids: &[AccountId]) -> Self {
         let indexed = chunk.touches.iter().zip(0u64..);
-        let mut order: Vec<u64> =
-            indexed.map(|(touch, index)| u64::from(touch.slot.get()) << 32 | index).collect();
+        let mut order: Vec<u64> = indexed
+            .map(|(opening_balance, index)| u64::from(opening_balance.slot.get()) << 32 | index)
+            .collect();
         order.sort_unstable();
         let index = |key: &u64| usize::try_from(key & u64::from(u32::MAX)).unwrap_or(0);
-        let touches: Vec<&OpeningBalance> = order.iter().map(|key| &chunk.touches[index(key)]).collect();
+        let opening_balances: Vec<&OpeningBalance> =
+            order.iter().map(|key| &chunk.touches[index(key)]).collect();
         let ids: Vec<AccountId> = order.iter().map(|key| account_ids[index(key)]).collect();
         let slot = |key: &u64| AccountSlot::new(u32::try_from(key >> 32).unwrap_or(0));
         let table = ReferenceTable::new(order.iter().map(slot));
@@ -169,7 +171,7 @@ impl<'a> SegmentEncoder<'a> {
         let references: Vec<[u32; 2]> =
             chunk.slots.iter().map(|[debit, credit]| [reference_of(*debit), reference_of(*credit)]).collect();
         let postings = AccountBlockLists::from_references(&references, ids.len());
-        Self { chunk, touches, ids, references, postings, part_posts: &chunk.part_posts }
+        Self { chunk, opening_balances, ids, references, postings, part_posts: &chunk.part_posts }
     }
 
     /// Returns the amount that the record at `position` released in excess of what it posted.
@@ -224,7 +226,7 @@ impl<'a> SegmentEncoder<'a> {
         let end = self.ids.len().min(first + PAGE_ACCOUNTS);
         let line = |index: usize| AccountRow {
             id: self.ids[index],
-            touch: *self.touches[index],
+            opening_balance: *self.opening_balances[index],
             blocks: self.postings.blocks_of(index),
         };
         (first..end).map(line).collect()
@@ -232,20 +234,20 @@ impl<'a> SegmentEncoder<'a> {
 
     fn encode_accounts(&self, directory: &mut SegmentDirectory, out: &mut Vec<u8>) {
         // Buffer the opening balance pages separately, because they follow all account pages.
-        let mut touches = Vec::with_capacity(self.ids.len() * 24 + self.postings.blocks.len());
+        let mut opening_pages = Vec::with_capacity(self.ids.len() * 24 + self.postings.blocks.len());
         let mut columns = OpeningRows::default();
         for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(PAGE_ACCOUNTS)) {
             let lines = self.page_accounts(first);
             encode_account_page(&lines, number, self.chunk.number, out);
             directory.account_page_ends.push(usize_to_u32(out.len()));
-            directory.account_page_slots.push(lines[0].touch.slot);
-            columns.encode(&lines, number, self.chunk.number, &mut touches);
-            directory.opening_page_ends.push(usize_to_u32(touches.len()));
+            directory.account_page_slots.push(lines[0].opening_balance.slot);
+            columns.encode(&lines, number, self.chunk.number, &mut opening_pages);
+            directory.opening_page_ends.push(usize_to_u32(opening_pages.len()));
         }
         let start = usize_to_u32(out.len());
         for end in &mut directory.opening_page_ends {
             *end += start;
         }
-        out.extend_from_slice(&touches);
+        out.extend_from_slice(&opening_pages);
     }
 }

@@ -132,7 +132,7 @@ impl TestChunkGenerator {
         (pending, Amount::ZERO)
     }
 
-    /// Generates the next chunk and the ids of the accounts that it touches.
+    /// Generates the next chunk and the ids of the accounts that it references.
     pub(crate) fn generate_chunk(&mut self) -> (Chunk, Vec<AccountId>) {
         let mut chunk = Chunk {
             number: self.next_chunk,
@@ -157,7 +157,7 @@ impl TestChunkGenerator {
                 for (slot, id) in slots.iter_mut().zip([record.debit_account_id, record.credit_account_id]) {
                     let index = u32::try_from(id.get() - 1_000_001).unwrap();
                     *slot = AccountSlot::new(index);
-                    self.touch_account(index, &mut chunk, &mut ids);
+                    self.register_account(index, &mut chunk, &mut ids);
                 }
                 self.post_record(&record, released);
             }
@@ -167,7 +167,7 @@ impl TestChunkGenerator {
         (chunk, ids)
     }
 
-    fn touch_account(&mut self, slot: u32, chunk: &mut Chunk, ids: &mut Vec<AccountId>) {
+    fn register_account(&mut self, slot: u32, chunk: &mut Chunk, ids: &mut Vec<AccountId>) {
         let account = &mut self.accounts[super::u32_to_usize(slot)];
         if account.reserved != chunk.number + 1 {
             let previous = account.reserved;

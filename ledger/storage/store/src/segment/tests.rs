@@ -55,13 +55,16 @@ fn accounts_round_trip() {
     let (chunk, ids) = sample_chunk();
     let segment = open(&encode(&chunk, &ids)).unwrap();
     let positions = positions_by_slot(&chunk);
-    for (touch, id) in chunk.touches.iter().zip(&ids) {
-        let account = segment.find_account(touch.slot).unwrap().unwrap();
-        assert_eq!((account.id, account.slot, account.opening), (*id, touch.slot, touch.opening));
-        assert_eq!(account.previous, touch.previous.checked_sub(1));
-        if touch.slot.get() % 50 == 0 {
-            assert_eq!(segment.entry_positions(&account).unwrap(), positions[&touch.slot.get()]);
-            assert_eq!(segment.find_account_slot(*id).unwrap(), Some(touch.slot));
+    for (opening_balance, id) in chunk.touches.iter().zip(&ids) {
+        let account = segment.find_account(opening_balance.slot).unwrap().unwrap();
+        assert_eq!(
+            (account.id, account.slot, account.opening),
+            (*id, opening_balance.slot, opening_balance.opening)
+        );
+        assert_eq!(account.previous, opening_balance.previous.checked_sub(1));
+        if opening_balance.slot.get() % 50 == 0 {
+            assert_eq!(segment.entry_positions(&account).unwrap(), positions[&opening_balance.slot.get()]);
+            assert_eq!(segment.find_account_slot(*id).unwrap(), Some(opening_balance.slot));
         }
     }
     assert_eq!(segment.find_account(AccountSlot::new(3_000)).unwrap(), None);
@@ -152,8 +155,8 @@ fn forged_sections_are_rejected_without_panic() {
                 let _ = segment.read_record(position);
             }
             // Check different accounts in each round.
-            for touch in chunk.touches.iter().skip(round).step_by(1_999) {
-                if let Ok(Some(account)) = segment.find_account(touch.slot) {
+            for opening_balance in chunk.touches.iter().skip(round).step_by(1_999) {
+                if let Ok(Some(account)) = segment.find_account(opening_balance.slot) {
                     let _ = segment.entry_positions(&account);
                 }
             }
