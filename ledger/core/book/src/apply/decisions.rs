@@ -5,7 +5,6 @@ use crate::agreement::command::{TIMESTAMPS_PER_LOAN, TIMESTAMPS_PER_OPERATION};
 use crate::agreement::lending::DecidedLoan;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::Originator;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::decision::order::CreditDecision;
 use crate::decision::register::is_within_sandbox_limits;
@@ -99,7 +98,8 @@ impl Book {
     /// signed records apply.
     fn disallows_data_sharing(&self, account: AccountId) -> bool {
         let customer = self.purposes.customers.owner_of(account);
-        self.behaviour() >= Behaviour::FOURTH && customer.is_some_and(|entry| !entry.record.shares_facts)
+        self.behaviour().enforces_customer_data_sharing()
+            && customer.is_some_and(|entry| !entry.record.shares_facts)
     }
 
     pub(crate) fn withdraw_consent(

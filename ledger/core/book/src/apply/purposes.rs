@@ -4,7 +4,6 @@
 use crate::account::{Account, AccountFlags};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::bank_generated_transfer_id;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
 use crate::day_end_item::DayEndItem;
@@ -58,7 +57,7 @@ impl Book {
             return Status::Exists;
         }
         let is_expired = rule.until.is_some_and(|until| until < self.loans.today());
-        if is_expired && self.behaviour() >= Behaviour::FOURTH {
+        if is_expired && self.behaviour().rejects_expired_spending_rules() {
             return Status::RuleContradictsItself;
         }
         let since = if resets_spending { self.tail.last_transfer_timestamp() } else { Timestamp::ZERO };
@@ -241,7 +240,7 @@ impl Book {
             let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
             let mut remainder = account.credits_posted.get().saturating_sub(debits);
             let (mut to, mut is_deferred) = (None, false);
-            if self.behaviour() >= Behaviour::FOURTH && self.accounts.serves(account.id) {
+            if self.behaviour().defers_held_remainders() && self.accounts.serves(account.id) {
                 let held = self.purposes.get(slot).map_or(0, AccountRestrictions::total_held).min(remainder);
                 is_deferred = held > 0 || !account.debits_pending.is_zero();
                 remainder = remainder.saturating_sub(held);

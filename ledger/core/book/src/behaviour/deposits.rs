@@ -5,6 +5,14 @@ use super::Behaviour;
 rules! {
     pub(crate),
 
+    /// A half month earns interest on its opening balance less all withdrawals in it, regardless of deposits.
+    deducts_withdrawals_from_half_months since FOURTH;
+    /// A savings account that is closed mid-period earns under the newest version of its product. Superseded
+    /// by `uses_product_version_of_period`.
+    closes_under_newest_product_version since FOURTH;
+    /// A savings account that is closed mid-period pays the period's charges, under the product version of
+    /// that period.
+    posts_charges_at_closure since FOURTH;
     /// The charge for a reversed payment is refunded.
     refunds_charges_of_reversed_payments since FIFTH;
     /// A closed customer is no longer charged.

@@ -5,6 +5,14 @@ use super::Behaviour;
 rules! {
     pub(crate),
 
+    /// A loan event can start or continue a probation period.
+    starts_probation_periods since SECOND;
+    /// A further draw over the full term leaves past instalments unchanged.
+    keeps_past_instalments_on_draw since SECOND;
+    /// A repayment of a closed loan is accepted and is owed back to the payer.
+    accepts_repayments_of_closed_loans since SECOND;
+    /// A credit decision cannot use shared data about a customer whose record forbids sharing.
+    enforces_customer_data_sharing since FOURTH;
     /// The bank's first day-end leaves today's postings on their date.
     starts_first_day_at_midnight since FIFTH;
     /// A change on a day that is closed together with other days is booked on that day, even if nothing earns

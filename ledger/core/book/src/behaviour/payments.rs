@@ -5,6 +5,10 @@ use super::Behaviour;
 rules! {
     pub(crate),
 
+    /// A spending rule whose last day has passed cannot be set.
+    rejects_expired_spending_rules since FOURTH;
+    /// When a spending rule ends, held or reserved funds are transferred later rather than with the remainder.
+    defers_held_remainders since FOURTH;
     /// Postings by the bank, amounts owed and payments in another currency do not count; the members of a
     /// chain count sequentially. Releasing a reservation that predates a limit or rule does not credit that
     /// limit or rule; pending credits count as the customer's.

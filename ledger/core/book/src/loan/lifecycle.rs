@@ -433,7 +433,7 @@ impl<'a> LoanLifecycle<'a> {
 
     /// Starts or continues a probation. Events of behaviour version 1 start none.
     pub(super) fn start_probation(&mut self, since: Day, days_past_due: u32) {
-        if self.event_behaviour >= Behaviour::SECOND {
+        if self.event_behaviour.starts_probation_periods() {
             let previous_days = self.watched.map_or(0, |probation| probation.days_past_due);
             self.watched = Some(Watched { since, days_past_due: days_past_due.max(previous_days) });
         }

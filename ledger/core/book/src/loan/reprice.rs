@@ -47,7 +47,7 @@ impl LoanLifecycle<'_> {
         let is_instalment = |row: &&Instalment| row.kind == fen_terms::RowKind::Instalment;
         let old: Vec<&Instalment> = before.iter().filter(is_instalment).collect();
         let spreads_over_past = !starts_schedule && self.terms.later_draws == LaterDraws::WholeTerm;
-        let keeps_past = spreads_over_past && self.contract.behaviour >= Behaviour::SECOND;
+        let keeps_past = spreads_over_past && self.contract.behaviour.keeps_past_instalments_on_draw();
         let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
         let first_affected = past.saturating_sub(self.schedule_start().instalments);
         let offset = self.instalments_before_bullet();

@@ -1,6 +1,5 @@
 //! Deposit queries, and the balances on which deposits earn interest.
 
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::product::{DepositProduct, OverdrawnDays};
 use crate::deposit::register::{Deposits, NO_WAKE_DAY, day_from_number, holder_balance};
@@ -119,7 +118,8 @@ impl Book {
 
     /// Returns the calculator for open savings under the current behaviour version.
     pub(crate) fn running_deposit<'a>(&self, terms: &'a DepositTerms, opened_on: Day) -> RunningDeposit<'a> {
-        RunningDeposit { terms, opened_on, has_lowest_half_months: self.behaviour() < Behaviour::FOURTH }
+        let has_lowest_half_months = !self.behaviour().deducts_withdrawals_from_half_months();
+        RunningDeposit { terms, opened_on, has_lowest_half_months }
     }
 
     /// Returns the interest-earning balance from each day on.

@@ -6,7 +6,6 @@
 
 use super::interest::DepositAmountsToPost;
 use crate::agreement::status::AgreementStatus as Status;
-use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, year_month_number};
 use crate::deposit::register::{DepositRecord, FLAG_MONTH_CHARGED, day_from_number};
@@ -236,7 +235,7 @@ impl Book {
     fn first_balance_day_needed(&self, version: u32, period_start: Day) -> Day {
         let uses_previous_day =
             self.deposits.product_version_at(version).terms.balance == BalanceRule::HalfMonths;
-        if uses_previous_day && self.behaviour() >= Behaviour::FOURTH {
+        if uses_previous_day && self.behaviour().deducts_withdrawals_from_half_months() {
             day_before(period_start)
         } else {
             period_start
@@ -297,7 +296,7 @@ impl Book {
         if !self.post_interest_due(index, due, timestamp, prefetch) {
             return Err(Status::InterestRefused);
         }
-        if self.behaviour() >= Behaviour::FOURTH {
+        if self.behaviour().posts_charges_at_closure() {
             self.deposits.record_mut(index).version = version;
             self.post_charges(index, periodic_charges, timestamp, prefetch);
         }
@@ -312,7 +311,7 @@ impl Book {
             return self.open_period(index, from, Some(today)).unwrap_or(remainder);
         }
         let newest = self.deposits.current_product_version(self.deposits.product_version_at(version).id);
-        let newest = newest.filter(|_| self.behaviour() >= Behaviour::FOURTH);
+        let newest = newest.filter(|_| self.behaviour().closes_under_newest_product_version());
         UnpostedInterestPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
 

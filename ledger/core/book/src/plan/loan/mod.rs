@@ -9,7 +9,6 @@ mod state;
 use crate::account::AccountFlags;
 use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_id};
-use crate::behaviour::Behaviour;
 use crate::loan::allocation::InAdvance;
 use crate::loan::compact::CompactLoanState;
 use crate::loan::control::{Position, Role, control_account};
@@ -365,7 +364,7 @@ impl LoanPlanner<'_> {
         run.advance_to(on);
         let origination_behaviour = self.loans.register.agreement(slot).contract.behaviour;
         if run.is_closed() {
-            let accepts_overpayment = origination_behaviour >= Behaviour::SECOND;
+            let accepts_overpayment = origination_behaviour.accepts_repayments_of_closed_loans();
             return if accepts_overpayment { Ok(None) } else { Err(Status::LoanClosed) };
         }
         // The compact state cannot keep amounts in suspense once a repayment has ended the non-accrual.

@@ -29,8 +29,8 @@ impl LoanPlanner<'_> {
             return Err(Status::EventMustNotPrecedeDisbursement);
         }
         // A repayment that arrives after the final one is still accepted and is owed back to the payer.
-        let accepts_overpayment =
-            loan.contract.behaviour >= Behaviour::SECOND && matches!(action, LoanAction::Repay { .. });
+        let accepts_overpayment = loan.contract.behaviour.accepts_repayments_of_closed_loans()
+            && matches!(action, LoanAction::Repay { .. });
         let allowed_when_closed = accepts_overpayment
             || matches!(
                 action,
