@@ -34,10 +34,10 @@ pub enum ServeError {
     /// The caller lacks permission. The request was not executed.
     #[error("{0}")]
     Forbidden(String),
-    /// The request was not executed, but a second person's approval would allow it.
+    /// The request was not executed, but maker-checker approval would allow it.
     #[error("{0}")]
     NeedsApproval(String),
-    /// The request was not executed. It is stored as a proposal for a second person to approve.
+    /// The request was not executed. It is stored as a proposal that awaits maker-checker approval.
     #[error("{message}")]
     AwaitingApproval {
         /// The proposal's id.

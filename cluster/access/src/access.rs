@@ -158,7 +158,7 @@ pub enum AccessChange {
         /// The justification, shown to the approver.
         reason: String,
     },
-    /// Approves a proposal as the second person.
+    /// Approves a proposal as the checker.
     Release {
         /// The proposal's id.
         id: u64,

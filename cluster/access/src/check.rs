@@ -41,9 +41,9 @@ pub enum ScopeCoverage {
     LedgerOutOfScope,
     /// The product is out of scope.
     ProductOutOfScope,
-    /// The amount exceeds this limit and needs a second person's approval.
+    /// The amount exceeds this limit and needs maker-checker approval.
     AboveLimit(u128),
-    /// The day's total exceeds this limit and needs a second person's approval.
+    /// The day's total exceeds this limit and needs maker-checker approval.
     AboveDailyLimit(u128),
     /// The event is within scope.
     Covered,
@@ -205,7 +205,7 @@ impl EffectivePermissions {
         };
         match (operation.approval_policy(), approval_role) {
             (ApprovalPolicy::Never, _) | (ApprovalPolicy::Always, ApprovalRole::Maker) => None,
-            // The user who approves a file is already its second person.
+            // The user who approves a file is already its checker.
             (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) if operation != Operation::ReleaseFile => {
                 Some(AccessDenial::NeedsApproval {
                     operation,
@@ -356,7 +356,7 @@ pub enum AccessDenial {
         /// The ledger, product or amount that is out of scope.
         subject: String,
     },
-    /// The operation needs a second person's approval.
+    /// The operation needs maker-checker approval.
     #[error("{}: {reason}{NEEDS_APPROVAL_SUFFIX}", .operation.name())]
     NeedsApproval {
         /// The requested operation.

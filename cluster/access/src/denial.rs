@@ -6,7 +6,7 @@
 const DENIED_PREFIX: &str = "[permission_denied] ";
 const NEEDS_APPROVAL_PREFIX: &str = "[approval_required] ";
 
-/// Encodes a denial, and whether a second person's approval can overcome it.
+/// Encodes a denial, and whether maker-checker approval can overcome it.
 pub fn encode(message: &str, needs_approval: bool) -> String {
     format!("{}{message}", if needs_approval { NEEDS_APPROVAL_PREFIX } else { DENIED_PREFIX })
 }

@@ -43,11 +43,11 @@ pub struct Scope {
     /// The products to which loan and product operations are restricted, by decimal id.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub products: BTreeSet<String>,
-    /// The maximum amount per operation, in minor units. Larger amounts need a second person's approval.
+    /// The maximum amount per operation, in minor units. Larger amounts need maker-checker approval.
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
     pub up_to: Option<u128>,
     /// The maximum total that the user may move without approval per day, in minor units. Anything more needs
-    /// a second person's approval.
+    /// maker-checker approval.
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
     pub per_day: Option<u128>,
 }

@@ -8,7 +8,7 @@
 use crate::role::Permission;
 use fen_book::operations::WriteOperation;
 
-/// The condition under which an operation needs a second person's approval.
+/// The condition under which an operation needs maker-checker approval.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ApprovalPolicy {
     /// Never.

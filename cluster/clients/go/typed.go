@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// PendingApproval reports that nothing was applied yet: a second person must call ApproveProposal with ProposalID.
+// PendingApproval reports that nothing was applied yet: a checker must call ApproveProposal with ProposalID.
 type PendingApproval struct {
 	ProposalID int64
 	Message    string

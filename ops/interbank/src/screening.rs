@@ -8,7 +8,7 @@
 //! ```
 //!
 //! **Invariants.** Without valid lists, no payment is clear. A case is durable before a verdict names it. Only a
-//! decision that a second person has approved clears a name that matches.
+//! decision with maker-checker approval clears a name that matches.
 //!
 //! **Limits.** One process at a time may use a directory. Screening stops only this program's payments, not transfers
 //! within the ledger.

@@ -26,7 +26,7 @@ export class Applied<T> {
   }
 }
 
-/** Nothing was applied yet: a second person must call `approveProposal` with `proposalId`. */
+/** Nothing was applied yet: a checker must call `approveProposal` with `proposalId`. */
 export class PendingApproval {
   readonly kind = "pending_approval";
 

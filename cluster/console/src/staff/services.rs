@@ -105,7 +105,7 @@ pub enum DocumentSubject {
 /// An action on a submitted payment file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileAction {
-    /// Gives the second person's approval.
+    /// Approves the file as the checker.
     Approve,
     /// Cancels the remaining items.
     Cancel,

@@ -16,7 +16,7 @@ pub enum ErrorCode {
     PermissionDenied,
     /// The request needs maker-checker approval. It was neither executed nor stored as a proposal.
     ApprovalRequired,
-    /// The request is stored as a proposal for a second person to approve.
+    /// The request is stored as a proposal that awaits maker-checker approval.
     AwaitingApproval {
         /// The proposal's id.
         proposal: u64,

@@ -154,7 +154,7 @@ pub struct AutoOpenAccountRule {
 #[derive(Deserialize, Clone, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct ApprovalRule {
-    /// A file whose total exceeds this amount, in major units, needs approval by a second person. If unset,
+    /// A file whose total exceeds this amount, in major units, needs maker-checker approval. If unset,
     /// no file does.
     pub above: Option<String>,
 }

@@ -13,7 +13,7 @@ public sealed interface WriteResult<T> {
         }
     }
 
-    /** Nothing was applied yet: a second person must call {@code approveProposal} with {@code proposalId}. */
+    /** Nothing was applied yet: a checker must call {@code approveProposal} with {@code proposalId}. */
     record PendingApproval<T>(long proposalId, String message) implements WriteResult<T> {
         @Override
         public T check() {
