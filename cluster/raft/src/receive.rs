@@ -303,7 +303,9 @@ impl SnapshotReceiver {
                 }
                 Some((kind::STATE_SNAPSHOT_END, _)) => break,
                 Some(_other) => {
-                    return Err(codec::malformed_message_error("unexpected frame during a snapshot transfer"));
+                    return Err(codec::malformed_message_error(
+                        "unexpected frame during a snapshot transfer",
+                    ));
                 }
                 // The transfer was aborted; the parts received so far are retained.
                 None => return Ok(()),
