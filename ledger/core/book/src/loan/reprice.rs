@@ -73,6 +73,7 @@ impl LoanLifecycle<'_> {
             self.planned_interest_of_billing_row(current) - deferred_before,
         );
         self.movements.push((on, -amount));
+        self.charge_day_of_draw(amount, on);
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
             self.recalculate_instalments(past, self.actual_balance_cutoff());
@@ -85,6 +86,27 @@ impl LoanLifecycle<'_> {
             self.recalculate_instalments(0, Some(on));
         }
         Ok(())
+    }
+
+    /// Sets aside a draw's interest for its first day, if an earlier event of that day has moved the start of the current
+    /// period to the next.
+    fn charge_day_of_draw(&mut self, amount: Money, on: Day) {
+        let applies = self.event_behaviour.keeps_past_days_when_drawing() && !self.is_interest_fixed();
+        let current =
+            self.current_instalment_index(on).filter(|index| applies && !self.accrues_nothing(*index));
+        let Some(index) = current else { return };
+        let row = self.rows.get(index).filter(|row| on.plus_days(1) == Some(row.from));
+        let Some((span, tomorrow)) = row.and_then(|row| Some((row.span?, row.from))) else { return };
+        let mut exact = ExactInterest::default();
+        exact.add_interest_on(
+            amount,
+            accrual::accrual_parameters(self.contract, self.rate_on(on)).factor(&span, on, tomorrow),
+        );
+        let interest = exact.round(self.contract);
+        self.keep_subsidy_fraction_of_added(index, interest);
+        if let Some(row) = self.rows.get_mut(index) {
+            row.interest_settled += interest;
+        }
     }
 
     /// Starts the current period on the day of a draw that has restored it. The prepayment that removed it has charged

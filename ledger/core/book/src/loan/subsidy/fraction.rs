@@ -8,6 +8,7 @@ use super::{ChargedDays, Subsidy};
 use crate::loan::accrual::interest_factor;
 use crate::loan::contract::SettlementDay;
 use crate::loan::lifecycle::LoanLifecycle;
+use crate::loan::money::Money;
 use crate::loan::rational::money_to_rational;
 use crate::loan::row::Row;
 use fen_terms::{Day, Rate};
@@ -152,6 +153,17 @@ impl LoanLifecycle<'_> {
     pub(in crate::loan) fn keep_deferred_subsidy_fraction(&mut self, index: usize) {
         if let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day && !self.is_settled_early) {
             self.keep_subsidy_fraction(index, self.subsidy_fraction(index, ChargedDays::Before(row.from)));
+        }
+    }
+
+    /// Records the fraction of a row's set-aside interest together with interest at the latest rate that is about to join it.
+    pub(in crate::loan) fn keep_subsidy_fraction_of_added(&mut self, index: usize, interest: Money) {
+        let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day) else { return };
+        let mut sum = SubsidisedInterest::default();
+        sum.add(money_to_rational(row.interest_settled.or_zero()), &self.set_aside_subsidy_fraction(row));
+        sum.add(money_to_rational(interest), &self.latest_subsidy_fraction());
+        if let Some(fraction) = sum.average_subsidy_fraction() {
+            self.keep_subsidy_fraction(index, fraction);
         }
     }
 
