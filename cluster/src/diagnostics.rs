@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn log_fields_that_can_quote_a_command_are_unsafe() {
         assert!(is_safe_field("fen_cluster::node::log_notices", "message"));
-        assert!(is_safe_field("fen_raft::log_writer", "error"));
+        assert!(is_safe_field("fen_raft::log_writer", "fault"));
         assert!(!is_safe_field("fen_raft::state_machine", "reason"));
         assert!(!is_safe_field("fen_cluster::node::cross_shard_driver", "transfer"));
         assert!(!is_safe_field("fen_ledger::apply", "message"));

@@ -419,7 +419,7 @@ impl ShardStarter {
                     Ok(ShardStartOutcome::Yes) => {}
                     Ok(ShardStartOutcome::NotYet) => retry_after = Some(COPY_RETRY_INTERVAL),
                     Err(error) => {
-                        tracing::error!(shard = shard.group, %error, "shard failed to start; retrying");
+                        tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
                     }
                 }
@@ -491,7 +491,7 @@ impl ShardStarter {
         match self.snapshot_fetcher().copy_shard_state(groups, shard_dir, at_least, start).await {
             Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
-                tracing::warn!(shard = shard.group, %error, "cannot copy the parent shard's ledger yet");
+                tracing::warn!(shard = shard.group, fault = %error, "cannot copy the parent shard's ledger yet");
                 return Ok(false);
             }
         }
@@ -522,7 +522,7 @@ impl ShardStarter {
         };
         let machine = match self.environment.executor.run_blocking(open.clone()).await? {
             Err(error) if CorruptionError::is_corruption(&error) => {
-                tracing::error!(shard = shard.group, %error, "shard ledger is corrupt; replacing it with a copy from another replica");
+                tracing::error!(shard = shard.group, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
                 let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
                 let from = self
                     .snapshot_fetcher()
@@ -639,6 +639,6 @@ async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Mem
     if bootstrapped.is_err()
         && let Err(error) = group.bootstrap(&members).await
     {
-        tracing::error!(group = group.id().0, %error, "cannot bootstrap the shard");
+        tracing::error!(group = group.id().0, fault = %error, "cannot bootstrap the shard");
     }
 }

@@ -167,7 +167,7 @@ impl PeerListener {
                     if let Some(occurrences) =
                         log_limiter.record_occurrence(format!("{}: {error}", peer.ip()))
                     {
-                        tracing::warn!(%peer, %error, times = occurrences, "peer connection rejected or aborted");
+                        tracing::warn!(%peer, fault = %error, times = occurrences, "peer connection rejected or aborted");
                     }
                 }
                 drop(permit);

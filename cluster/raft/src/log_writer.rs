@@ -325,7 +325,7 @@ impl LogWorker {
             Ok(()) => self.reserve.low_space_guard = None,
             Err(error @ WalError::Full { .. }) => {
                 if self.reserve.low_space_guard.is_none() {
-                    tracing::error!(%error, "no disk space for a spare write-ahead log segment; rejecting new writes");
+                    tracing::error!(fault = %error, "no disk space for a spare write-ahead log segment; rejecting new writes");
                     self.reserve.low_space_guard = Some(self.disk_space.wait());
                 }
             }
@@ -444,7 +444,7 @@ impl LogWorker {
             match stage(&mut self.wal) {
                 Err(error @ WalError::Full { .. }) if !self.disk_space.is_closing() => {
                     if space_guard.is_none() {
-                        tracing::error!(%error, "the write-ahead log is waiting for disk space");
+                        tracing::error!(fault = %error, "the write-ahead log is waiting for disk space");
                         space_guard = Some(self.disk_space.wait());
                     }
                     self.commit()?;

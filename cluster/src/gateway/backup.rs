@@ -43,7 +43,7 @@ impl Gateway {
                 Err(error) if attempts >= BACKUP_ATTEMPTS_MAX || Instant::now() >= call.deadline => {
                     return Err(error);
                 }
-                Err(error) => tracing::info!(%error, "retrying the backup snapshot"),
+                Err(error) => tracing::info!(fault = %error, "retrying the backup snapshot"),
             }
             // Let the cross-shard steps that had to wait run first.
             tokio::time::sleep(BACKUP_RETRY_DELAY).await;

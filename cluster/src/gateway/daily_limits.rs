@@ -194,7 +194,7 @@ impl Gateway {
             return;
         }
         if let Err(error) = self.return_amounts((person, command), unused, created, call).await {
-            tracing::warn!(%error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
+            tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
         }
     }
 

@@ -207,7 +207,7 @@ impl TermWork {
             }
         };
         if let Err(error) = result {
-            tracing::debug!(%error, "cross-shard step failed; it will be retried");
+            tracing::debug!(fault = %error, "cross-shard step failed; it will be retried");
             self.reset_scan();
         }
     }

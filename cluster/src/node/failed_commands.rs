@@ -76,7 +76,7 @@ pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
             match router.submit_directory_change(&change, Instant::now() + FAILURE_REPORT_TIMEOUT).await {
                 Ok(()) => reported.push((group, failed)),
                 Err(error) => {
-                    tracing::warn!(group, %error, "cannot report to the cluster directory the command on which a shard halted");
+                    tracing::warn!(group, fault = %error, "cannot report to the cluster directory the command on which a shard halted");
                     all_reported = false;
                 }
             }

@@ -41,7 +41,7 @@ impl NodeContext {
         // The upgrade queries the nodes in this node's copy, which lags if another node has become the leader.
         self.router.latest_directory(deadline).await?;
         if let Err(error) = self.activate_behaviour_version(None, deadline).await {
-            tracing::warn!(%error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
+            tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
         }
         if self.router.latest_directory(deadline).await?.has_balancer() {
             self.router

@@ -22,7 +22,7 @@ pub(crate) async fn maintain_indexes(router: ShardRouter, proposer: Proposer) {
             proposer.feed_indexes(index.clone(), move || serving.is_current_proposer(&served)).await
         {
             if let Some(error) = broken.as_ref().filter(|_| broken != last_reported) {
-                tracing::warn!(shard = shard.0, %error, "a secondary index is broken");
+                tracing::warn!(shard = shard.0, fault = %error, "a secondary index is broken");
             }
             last_reported = broken;
         }

@@ -37,7 +37,7 @@ async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
     let Some(to) = leader_candidates(&group.status()).first().copied() else { return };
     let deadline = Instant::now() + LEADERSHIP_TRANSFER_TIMEOUT;
     if let Err(error) = group.transfer_leadership(to).await {
-        tracing::warn!(group = group.id().0, to = to.0, %error, "leadership transfer could not be started");
+        tracing::warn!(group = group.id().0, to = to.0, fault = %error, "leadership transfer could not be started");
         return;
     }
     group.set_election_enabled(false);

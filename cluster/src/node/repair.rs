@@ -70,11 +70,11 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
             next = 0;
             let for_thread = journal.clone();
             if let Ok(Err(error)) = executor.run_blocking(move || for_thread.repair_index()).await {
-                tracing::error!(group = group.0, %error, "index repair failed");
+                tracing::error!(group = group.0, fault = %error, "index repair failed");
             }
         }
         for error in journal.take_repaired() {
-            tracing::warn!(group = group.0, %error, "index repaired");
+            tracing::warn!(group = group.0, fault = %error, "index repaired");
             count_corruption("index", "found");
             count_corruption("index", "mended");
         }
@@ -135,7 +135,7 @@ async fn try_repair_segment(
     journal: &Arc<Journal>,
     (number, error): (u32, &JournalError),
 ) -> bool {
-    tracing::error!(group = group.0, segment = number, %error, "corrupt segment detected");
+    tracing::error!(group = group.0, segment = number, fault = %error, "corrupt segment detected");
     count_corruption("segment", "found");
     let repaired = repair_segment(node_context, group, journal, number).await;
     match &repaired {
@@ -144,7 +144,7 @@ async fn try_repair_segment(
             count_corruption("segment", "mended");
         }
         Err(error) => {
-            tracing::error!(group = group.0, segment = number, %error, "segment repair failed");
+            tracing::error!(group = group.0, segment = number, fault = %error, "segment repair failed");
         }
     }
     repaired.is_ok()

@@ -25,7 +25,7 @@ pub(crate) async fn report_node_zone(router: ShardRouter, zone: Option<String>) 
         if let Err(error) =
             router.submit_directory_change(&change, Instant::now() + ZONE_CHANGE_TIMEOUT).await
         {
-            tracing::debug!(%error, "cannot record this node's zone yet");
+            tracing::debug!(fault = %error, "cannot record this node's zone yet");
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }

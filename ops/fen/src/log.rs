@@ -165,7 +165,7 @@ mod sent {
             if let Err(error) = &result
                 && let Some(times) = self.repeats.0.record_occurrence(String::new())
             {
-                tracing::warn!(%error, times, "dropping traces: export to the collector failed");
+                tracing::warn!(fault = %error, times, "dropping traces: export to the collector failed");
             }
             result
         }

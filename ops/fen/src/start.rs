@@ -206,7 +206,7 @@ fn reload_config(node: &Node, arguments: &Arguments) {
             }
         }
         Err(error) => {
-            tracing::error!(%error, "invalid configuration; keeping the previous one");
+            tracing::error!(fault = %error, "invalid configuration; keeping the previous one");
         }
     }
 }

@@ -120,10 +120,10 @@ impl ClientListener {
                     let kind = || format!("{}: {error}", from.ip());
                     match is_auth_failure.then(kind).and_then(|kind| log_limiter.record_occurrence(kind)) {
                         Some(occurrences) => {
-                            tracing::warn!(%from, %error, times = occurrences, "client rejected");
+                            tracing::warn!(%from, fault = %error, times = occurrences, "client rejected");
                         }
                         None => {
-                            tracing::debug!(%from, %error, "client connection rejected or aborted");
+                            tracing::debug!(%from, fault = %error, "client connection rejected or aborted");
                         }
                     }
                 }

@@ -163,7 +163,7 @@ impl StepSender {
                 Err(error) => error,
             };
             if matches!(error, ServeError::Rejected(_)) {
-                tracing::error!(source = self.source, target = group.0, %error, "cross-shard step rejected");
+                tracing::error!(source = self.source, target = group.0, fault = %error, "cross-shard step rejected");
             }
             if self.has_moved(destination) {
                 return Err(ServeError::Busy);

@@ -167,7 +167,7 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
         }
         let error = result.err().map(|error| error.to_string()).unwrap_or_default();
         if !error.is_empty() && error != last_error {
-            tracing::warn!(%error, "customer key maintenance failed; will retry");
+            tracing::warn!(fault = %error, "customer key maintenance failed; will retry");
         }
         last_error = error;
         sleep(KEY_SYNC_INTERVAL_MIN).await;

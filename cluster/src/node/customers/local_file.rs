@@ -211,7 +211,7 @@ impl NodeContext {
             syncs.push(sync_with_peer(self, (NodeId(*node), &entry.peer_address)));
         }
         for error in join_all(syncs).await.into_iter().filter_map(Result::err) {
-            tracing::debug!(%error, "customer file sync with a peer failed");
+            tracing::debug!(fault = %error, "customer file sync with a peer failed");
         }
     }
 

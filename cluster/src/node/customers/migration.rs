@@ -237,7 +237,7 @@ pub(super) async fn run_local_file_import(context: &NodeContext) {
             Ok(()) => tracing::info!("the local customer file was imported into the shards"),
             Err(error) if error == last_error => {}
             Err(error) => {
-                tracing::warn!(%error, "the local customer file cannot be imported yet; will retry");
+                tracing::warn!(fault = %error, "the local customer file cannot be imported yet; will retry");
                 last_error = error;
             }
         }

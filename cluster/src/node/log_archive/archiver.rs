@@ -181,7 +181,7 @@ impl LogArchiver {
             if error.is_empty() {
                 tracing::info!(group = group.id().0, "log archiving has resumed");
             } else {
-                tracing::error!(group = group.id().0, %error, "cannot archive the log; payments are not affected");
+                tracing::error!(group = group.id().0, fault = %error, "cannot archive the log; payments are not affected");
             }
         }
         if !error.is_empty() {
@@ -455,7 +455,7 @@ impl LogArchiver {
             files::write_file_atomically(&*disk, &path, &bytes, writer)?;
             // A failed merge is harmless: the entries are archived either way.
             if let Err(error) = merge_completed(&*disk, owner, &range, writer) {
-                tracing::warn!(group = group.0, %error, "cannot merge log archive files");
+                tracing::warn!(group = group.0, fault = %error, "cannot merge log archive files");
             }
             if is_new_bucket {
                 LogArchiveCatalogue::open(&*disk, owner)?.write(&*disk, owner, writer)?;

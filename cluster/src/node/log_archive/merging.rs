@@ -101,7 +101,7 @@ fn merge(
                 entries.extend(decoded.into_iter().filter(|entry| entry.index >= next));
             }
             Err(error) => {
-                tracing::warn!(%error, "skipping the merge of an unreadable log archive file");
+                tracing::warn!(fault = %error, "skipping the merge of an unreadable log archive file");
                 return Ok(None);
             }
         }

@@ -32,7 +32,7 @@ pub(crate) async fn sync_remittance_texts(router: ShardRouter) {
         for (id, entry) in directory.nodes.iter().filter(|(id, _)| NodeId(**id) != router.node()) {
             let sync_peer = SyncPeer { router: &router, node: NodeId(*id), address: &entry.peer_address };
             if let Err(error) = sync_peer.sync_texts().await {
-                tracing::debug!(peer = id, %error, "cannot synchronise payer texts with a peer; retrying later");
+                tracing::debug!(peer = id, fault = %error, "cannot synchronise payer texts with a peer; retrying later");
             }
         }
     }

@@ -213,7 +213,7 @@ impl ReconcilerRound<'_> {
             if reason == MovePurpose::Leaders {
                 let request = MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to] });
                 if let Err(error) = self.membership_request(GroupId(group), request).await {
-                    tracing::warn!(shard = group, to, %error, "leadership transfer failed");
+                    tracing::warn!(shard = group, to, fault = %error, "leadership transfer failed");
                 }
             } else {
                 let revision = self.directory.balancer.revision;

@@ -153,7 +153,7 @@ impl FenceWatch {
                 if let Err(error) =
                     self.router.submit_directory_change(&change, Instant::now() + FENCE_RECORD_TIMEOUT).await
                 {
-                    tracing::warn!(%error, "failed to record the fence in the cluster directory");
+                    tracing::warn!(fault = %error, "failed to record the fence in the cluster directory");
                 }
             }
             if directory.fence.is_some() {

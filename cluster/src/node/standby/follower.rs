@@ -136,7 +136,7 @@ impl StandbyReplicator {
             if !error.is_empty() {
                 self.logs.clear();
                 if error != self.site_state().replication_error() {
-                    tracing::error!(%error, "replication from the other site failed");
+                    tracing::error!(fault = %error, "replication from the other site failed");
                 }
             }
             let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
@@ -325,7 +325,7 @@ impl StandbyReplicator {
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
-                tracing::error!(%error, "cannot fence the other site through its archive: run fen cluster fence on that site");
+                tracing::error!(fault = %error, "cannot fence the other site through its archive: run fen cluster fence on that site");
                 self.fence_error = error;
             }
         }

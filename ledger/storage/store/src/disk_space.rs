@@ -64,7 +64,7 @@ impl DiskSpace {
                         return None;
                     }
                     if waiting.is_none() {
-                        tracing::warn!(%error, "disk full: checkpoints and sealing are paused, and the log keeps growing");
+                        tracing::warn!(fault = %error, "disk full: checkpoints and sealing are paused, and the log keeps growing");
                         waiting = Some(self.wait());
                     }
                     std::thread::sleep(RETRY_INTERVAL);
