@@ -29,7 +29,7 @@ pub fn random_transfers(
                 IdScheme::Time => first_id + n,
                 IdScheme::Random => (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64()),
             };
-            generated.to_transfer(TransferId::new(id), TransferId::ZERO)
+            generated.build_transfer(TransferId::new(id), TransferId::ZERO)
         })
         .collect()
 }

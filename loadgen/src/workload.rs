@@ -202,7 +202,7 @@ impl GeneratedTransfer {
     }
 
     /// Builds the record. `pending` is the pending transfer that a post or void refers to.
-    pub fn to_transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
+    pub fn build_transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
         let plain = Transfer {
             id,
             debit_account_id: account_id(self.debit),
@@ -355,7 +355,7 @@ impl Workload {
                 let GeneratedTransfer { debit, credit, .. } = generated;
                 let offset =
                     GeneratedTransfer { debit: self.base + debit, credit: self.base + credit, ..generated };
-                let transfer = offset.to_transfer(id, pending);
+                let transfer = offset.build_transfer(id, pending);
                 pending = id;
                 match (self.fields, generated.kind) {
                     (RecordFields::Zero, _) => transfer,

@@ -5628,7 +5628,7 @@ pub mod cluster_client {
             req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Restart"));
             self.inner.unary(req, path, codec).await
         }
-        /// Promotes a standby site to take over from the site it follows. If grants are enforced, a checker must send the same request.
+        /// Promotes a standby site to take over from the site it follows. If grants are enforced, a second person must send the same request.
         /// With the metadata `fen-accept-data-loss: 1`, the site takes over despite the reason in StandbyStatus.data_loss.
         /// GetPlan reports the progress.
         pub async fn promote(
@@ -5913,7 +5913,7 @@ pub mod cluster_server {
             &self,
             request: tonic::Request<super::RestartRequest>,
         ) -> std::result::Result<tonic::Response<super::RestartReply>, tonic::Status>;
-        /// Promotes a standby site to take over from the site it follows. If grants are enforced, a checker must send the same request.
+        /// Promotes a standby site to take over from the site it follows. If grants are enforced, a second person must send the same request.
         /// With the metadata `fen-accept-data-loss: 1`, the site takes over despite the reason in StandbyStatus.data_loss.
         /// GetPlan reports the progress.
         async fn promote(

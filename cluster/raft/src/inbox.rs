@@ -360,7 +360,7 @@ impl StateSnapshotContent for AssembledSnapshot {
             match (placed.source, &self.local) {
                 (PartSource::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
                 (PartSource::Local(_) | PartSource::Inbox, _) => {
-                    self.open_part_file(part_index)?.read_at(head, part_offset)?
+                    self.open_part_file(part_index)?.read_at(head, part_offset)?;
                 }
             }
             offset += length as u64;

@@ -285,7 +285,7 @@ impl MachineWorker {
     fn handle_job(&mut self, job: MachineJob) {
         match job {
             MachineJob::Apply { position, entry_batch, responder } => {
-                self.apply(position, &entry_batch, responder)
+                self.apply(position, &entry_batch, responder);
             }
             MachineJob::Barrier(done) => drop(done.send(self.check_health())),
             MachineJob::Checkpoint(meta, done) => {

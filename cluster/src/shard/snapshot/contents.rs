@@ -43,7 +43,7 @@ pub(crate) struct SegmentPart {
 
 impl SegmentPart {
     /// Returns the segment as a snapshot part.
-    pub(crate) fn to_snapshot_part(&self) -> SnapshotPart {
+    pub(crate) fn build_snapshot_part(&self) -> SnapshotPart {
         let mut hash = [0; 16];
         hash.copy_from_slice(&self.hash.bytes()[..16]);
         SnapshotPart { hash, bytes: self.size }
@@ -91,7 +91,7 @@ impl SnapshotContents {
     /// Returns the parts that follow the contents list in a snapshot: the pages, then the segments.
     pub(crate) fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         let pages = self.pages.iter().map(|page| SnapshotPart { hash: page.hash, bytes: PAGE_BYTES as u64 });
-        pages.chain(self.segments.iter().map(SegmentPart::to_snapshot_part))
+        pages.chain(self.segments.iter().map(SegmentPart::build_snapshot_part))
     }
 
     /// Returns the segment that contains this offset into the concatenated segments, and the offset within

@@ -209,7 +209,7 @@ mod tests {
         for ((name, amount), line) in rows.iter().zip(1..) {
             match summary_kind(name) {
                 Some(kind) => {
-                    assert_eq!(sums.hold_back(kind, sample_row(line, *amount), String::new()), None)
+                    assert_eq!(sums.hold_back(kind, sample_row(line, *amount), String::new()), None);
                 }
                 None => sums.record_debit_sign(&sample_row(line, *amount)),
             }

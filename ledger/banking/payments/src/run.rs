@@ -372,10 +372,10 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                 source_item.amount,
             )),
             ItemAction::Hold => {
-                self.chunk.transfers.push(planner.build_pending_transfer(source_item, sent_item.id))
+                self.chunk.transfers.push(planner.build_pending_transfer(source_item, sent_item.id));
             }
             ItemAction::Post => {
-                self.chunk.transfers.push(planner.build_post_transfer(source_item, sent_item.id))
+                self.chunk.transfers.push(planner.build_post_transfer(source_item, sent_item.id));
             }
             ItemAction::Void => {
                 if previous.status == ItemStatus::Open {

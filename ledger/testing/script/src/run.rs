@@ -133,7 +133,7 @@ impl ScriptRunner<'_> {
             "void" => self.post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
             "batch" => self.begin_batch_or_chain(None)?,
             "chain" if args.consume_next_if("open") => {
-                self.begin_batch_or_chain(Some(ChainTermination::Dangling))?
+                self.begin_batch_or_chain(Some(ChainTermination::Dangling))?;
             }
             "chain" => self.begin_batch_or_chain(Some(ChainTermination::End))?,
             "end" => self.end_batch_or_chain()?,

@@ -341,7 +341,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 text.clone_into(&mut self.header_mut().created);
             }
             ElementTag::Authorisation if text == ALL_OR_NOTHING => {
-                self.header_mut().acceptance = Acceptance::Whole
+                self.header_mut().acceptance = Acceptance::Whole;
             }
             ElementTag::Count => {
                 let count: u64 = text.parse().map_err(|_| {

@@ -76,7 +76,7 @@ impl TransferPlan {
     }
 
     /// Returns the open pending transfer that this plan creates.
-    pub(crate) fn to_pending(&self) -> Pending {
+    pub(crate) fn build_pending(&self) -> Pending {
         Pending { transfer: self.record, chain: self.chain, debit: self.debit, credit: self.credit }
     }
 }

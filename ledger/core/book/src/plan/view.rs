@@ -123,7 +123,7 @@ impl PlannedChainChanges {
         self.records.insert(plan.record.id, plan.record);
         self.last_transfer_timestamp = plan.record.timestamp;
         if plan.record.flags.contains(TransferFlags::PENDING) {
-            self.pendings.insert(plan.record.id, plan.to_pending());
+            self.pendings.insert(plan.record.id, plan.build_pending());
         }
         if !plan.record.pending_id.is_zero() {
             self.pendings.remove(&plan.record.pending_id);

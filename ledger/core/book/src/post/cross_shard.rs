@@ -25,7 +25,7 @@ impl Book {
             }
         }
         self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
-        self.pendings.open(plan.to_pending());
+        self.pendings.open(plan.build_pending());
     }
 
     /// Posts the reserved funds of an outgoing payment.

@@ -59,7 +59,7 @@ impl Book {
         }
         self.tail.push(record, [plan.debit, plan.credit]);
         if record.flags.contains(TransferFlags::PENDING) {
-            self.pendings.open(plan.to_pending());
+            self.pendings.open(plan.build_pending());
         }
         if !record.ended_id().is_zero() {
             self.end_pending(record.pending_id);

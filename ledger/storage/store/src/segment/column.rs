@@ -283,7 +283,7 @@ impl Column {
     pub(crate) fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         match self {
             Self::Linear(linear) if linear.slope == 0 => {
-                linear.mark_matching_rows(bytes, count, target, rows)
+                linear.mark_matching_rows(bytes, count, target, rows);
             }
             Self::Dictionary(dictionary) => {
                 let code = (0..dictionary.count)

@@ -78,7 +78,7 @@ impl GroupIndex {
             }
             RecoveredFrame::Control(WalControl::Truncate { group, from }) => self.truncate(group, from),
             RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
-                self.purge(group, up_to, term)
+                self.purge(group, up_to, term);
             }
             RecoveredFrame::Control(WalControl::Forget { group }) => self.remove_group(group),
             RecoveredFrame::Control(WalControl::Keep { .. }) => {}

@@ -308,7 +308,7 @@ impl<'a> CompactLoan<'a> {
         let Some(current) = self.rows.iter().find(|row| row.due > compact.as_of) else {
             return UnbilledAccrual::default();
         };
-        let (rate, sum) = self.compact_terms.accrual_basis(&current.to_instalment());
+        let (rate, sum) = self.compact_terms.accrual_basis(&current.build_instalment());
         UnbilledAccrual::from_balance(
             AccruingBalance { rate, sum, from: current.from },
             (compact.interest_paid - billed).or_zero(),

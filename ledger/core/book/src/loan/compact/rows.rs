@@ -33,7 +33,7 @@ impl CompactInstalment {
     };
 
     /// Converts the row to a schedule instalment.
-    pub(super) fn to_instalment(&self) -> Instalment {
+    pub(super) fn build_instalment(&self) -> Instalment {
         Instalment {
             from: self.from,
             due: self.due,

@@ -42,7 +42,7 @@ fn bit_flips_never_change_recovered_entries() {
             assert!(disk.flip_bit(&path(name), offset, bit));
             match open(&disk) {
                 Ok(opened) => {
-                    assert_eq!(frames_only(&opened), expected_frames(0..30), "{name} byte {offset}")
+                    assert_eq!(frames_only(&opened), expected_frames(0..30), "{name} byte {offset}");
                 }
                 Err(WalError::Corrupt { file, .. }) => {
                     assert_eq!(&file, name);
