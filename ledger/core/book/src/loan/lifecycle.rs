@@ -29,7 +29,7 @@ use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviours;
 use super::money::{Component, Money, Parts};
 use super::rate_reversal::PlanBeforeRateChange;
-use super::row::{Row, RowKind};
+use super::row::{Level, Row, RowKind};
 use super::sale::SalePrice;
 use super::status::LoanStatus;
 use crate::bank_ids::is_bank_id;
@@ -461,15 +461,27 @@ impl<'a> LoanLifecycle<'a> {
 
     /// Returns the day up to which the actual balance affects the schedule. A charge-off freezes the
     /// schedule. If the day of a repayment of principal accrues, and is the last day of the loan or of a period, that
-    /// day is included, because the interest up to its end is certain and already payable.
+    /// day is included, because the interest up to its end is certain and already payable. So it is if the current
+    /// instalment has billed that interest.
     pub(super) fn repricing_cutoff(&self, day: Day) -> Day {
         let latest = self.movements.iter().map(|(day, _)| *day).fold(day, Day::max);
         let ends_period = |row: &Row| row.kind == RowKind::Instalment && row.due_on == latest;
         let is_last_day = latest > day
             && self.event_behaviour.keeps_settlement_final()
-            && (self.outstanding().principal.is_zero() || self.rows.iter().any(ends_period));
+            && (self.outstanding().principal.is_zero()
+                || self.rows.iter().any(ends_period)
+                || self.has_billed_in_current_period(day));
         let day = if is_last_day { latest } else { day };
         self.charged_off.map_or(day, |charged_off| charged_off.on.min(day))
+    }
+
+    /// Returns whether interest was paid in advance on the current instalment, and it carries none to later ones.
+    fn has_billed_in_current_period(&self, day: Day) -> bool {
+        self.current_instalment_index(day).and_then(|index| self.rows.get(index)).is_some_and(|row| {
+            let carries =
+                matches!(row.level, Level::Total(_)) && row.principal_scheduled_paid().is_positive();
+            row.paid.interest.is_positive() && !carries
+        })
     }
 
     /// Withholds from a draw its down payment, if the product requires that, and its fee, which gets its own

@@ -544,7 +544,6 @@ impl LoanLifecycle<'_> {
         let is_fixed =
             self.is_interest_fixed() && self.contract.behaviour.stops_fixed_interest_at_settlement();
         if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
-            self.bill_settlement_day(on);
             return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
         }
         for (row_index, row) in self.rows.iter_mut().enumerate() {
@@ -568,20 +567,6 @@ impl LoanLifecycle<'_> {
         let interest = self.whole_period_interest(index);
         if let Some(row) = self.rows.get_mut(index) {
             row.due.interest = row.due.interest.max(interest);
-        }
-    }
-
-    /// Reopens the current instalment for the settlement day's interest, if it is paid up and cannot carry interest
-    /// forward. A later instalment would otherwise collect what this one bills again.
-    fn bill_settlement_day(&mut self, on: Day) {
-        let carries =
-            |row: &Row| matches!(row.level, Level::Total(_)) && row.principal_scheduled_paid().is_positive();
-        let current = self.current_instalment_index(on).and_then(|index| self.rows.get(index));
-        if let Some(row) = current.filter(|row| row.is_settled() && !carries(row))
-            && self.event_behaviour.keeps_settlement_final()
-            && self.charged_off.is_none()
-        {
-            self.bill_in_advance(row.key, Component::Interest, on);
         }
     }
 
