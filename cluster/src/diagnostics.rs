@@ -130,7 +130,7 @@ fn redact_config_strings(key: &str, value: &mut Value) {
         Value::Object(table) => table.iter_mut().for_each(|(key, value)| redact_config_strings(key, value)),
         Value::Array(values) => values.iter_mut().for_each(|value| redact_config_strings(key, value)),
         Value::String(text) if !UNREDACTED_CONFIG_KEYS.contains(&key) => {
-            REDACTED_PLACEHOLDER.clone_into(text)
+            REDACTED_PLACEHOLDER.clone_into(text);
         }
         Value::String(_) | Value::Number(_) | Value::Bool(_) | Value::Null => {}
     }

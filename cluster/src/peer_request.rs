@@ -408,7 +408,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_round_trip_and_malformed_input_is_rejected() {
+    fn requests_round_trip() {
         let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
         let all = vec![
             PeerRequest::Submit(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
@@ -512,6 +512,10 @@ mod tests {
         let timed = take_time(encode_response_at(Some(78), &Err(ServeError::Busy)));
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));
         assert_eq!(take_time(PeerRequest::Plan.encode()).0, None);
+    }
+
+    #[test]
+    fn malformed_requests_are_rejected() {
         for tag in 0..=u8::MAX {
             // Arbitrary input is decoded or rejected, without a panic.
             let _decoded = PeerRequest::decode(Bytes::copy_from_slice(&[tag, 0xff, 0xff, 0xff]));

@@ -144,14 +144,9 @@ impl Node {
             return Err(NodeError::Data(reason));
         }
         let router = ShardRouter::new(node, links.clone(), changes.clone(), environment.clock.clone());
-        router
-            .texts
-            .get_or_init(|| RemittanceTextStore::new(environment.disk.clone(), environment.executor.clone()));
-        let inbox = SnapshotInbox::new(
-            environment.disk.clone(),
-            Path::new("incoming"),
-            environment.executor.clone(),
-        )?;
+        let (disk, executor) = (&environment.disk, &environment.executor);
+        router.texts.get_or_init(|| RemittanceTextStore::new(disk.clone(), executor.clone()));
+        let inbox = SnapshotInbox::new(disk.clone(), Path::new("incoming"), executor.clone())?;
         let groups = GroupRegistry::new(inbox.clone(), Arc::new(router.clone()));
         // Shards take their timestamps from the clock that is compared with the peers' clocks.
         let environment = NodeEnvironment { clock: Arc::new(router.clocks().clone()), ..environment };

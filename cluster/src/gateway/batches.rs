@@ -338,7 +338,7 @@ impl Gateway {
             match &visibility {
                 FileVisibility::All => {}
                 FileVisibility::Scoped(scope) => {
-                    page.instructions.retain(|one| scope.allows_ledger_and_product(one.ledger, 0))
+                    page.instructions.retain(|one| scope.allows_ledger_and_product(one.ledger, 0));
                 }
                 FileVisibility::NamesOnly => {
                     // Only reveal whether an instruction is due on the current day.

@@ -274,7 +274,7 @@ impl ReconcilerRound<'_> {
         let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::ACTIVATE_BEHAVIOUR, body });
         match self.request_from_leader(GroupId(group), &request).await {
             Ok(_done) => {
-                self.try_change_directory(&DirectoryChange::BehaviourReached { group, version }).await
+                self.try_change_directory(&DirectoryChange::BehaviourReached { group, version }).await;
             }
             Err(error) => {
                 self.steps.push(format!("shard {group}: activating version {version}: {error}"));

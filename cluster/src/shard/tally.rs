@@ -60,7 +60,7 @@ impl SettledSum {
             (true, true) => self.add_transfer(step_id(record.pending_id, Step::Leg), record.amount),
             (false, true) => self.add_transfer(record.pending_id, record.amount),
             (false, false) if !record.flags.intersects(non_settling) => {
-                self.add_transfer(record.id, record.amount)
+                self.add_transfer(record.id, record.amount);
             }
             (true | false, false) => {}
         }

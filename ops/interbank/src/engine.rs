@@ -258,7 +258,7 @@ impl PaymentEngine {
         staged.writes.push(encode(payment)?);
         match (lock_ignoring_poison(&self.watchlist).contains(payment.id), WorkList::any_contains(payment)) {
             (false, true) => {
-                staged.writes.push(StoreTable::Watched.put_write(&payment.id.to_bytes(), Vec::new()))
+                staged.writes.push(StoreTable::Watched.put_write(&payment.id.to_bytes(), Vec::new()));
             }
             (true, false) => staged.writes.push(StoreTable::Watched.delete(&payment.id.to_bytes())),
             (true, true) | (false, false) => {}

@@ -42,7 +42,7 @@ fn sample_snapshot(behaviour: u16) -> Vec<u8> {
         match written {
             CheckpointProgress::Complete(snapshot) => break snapshot.content,
             CheckpointProgress::InProgress | CheckpointProgress::Waiting => {
-                written = machine.step_checkpoint().unwrap()
+                written = machine.step_checkpoint().unwrap();
             }
         }
     };

@@ -27,6 +27,20 @@ impl ShardRouter {
         self.handle_directory_request(request).boxed()
     }
 
+    fn node_release(&self) -> wire::NodeRelease {
+        let versions = self.links.peer_versions().release();
+        wire::NodeRelease {
+            node: self.node.0,
+            release: env!("CARGO_PKG_VERSION").to_owned(),
+            behaviour: u32::from(versions.behaviour),
+            protocol: u32::from(versions.protocol),
+            fault: String::new(),
+            clock: self.clocks.system_time(),
+            folder: self.links.peer_versions().identity().data_dir_id,
+            start: self.links.peer_versions().identity().start_id,
+        }
+    }
+
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, GroupError> {
         let group = self.directory_group().ok_or(GroupError::NotLeader { leader: None })?;
         match request {
@@ -73,20 +87,7 @@ impl ShardRouter {
                 let chunk = wire::BackupPiece { content, size: snapshot.len() as u64 };
                 Ok(Bytes::from(chunk.encode_to_vec()))
             }
-            PeerRequest::Release => {
-                let versions = self.links.peer_versions().release();
-                let reply = wire::NodeRelease {
-                    node: self.node.0,
-                    release: env!("CARGO_PKG_VERSION").to_owned(),
-                    behaviour: u32::from(versions.behaviour),
-                    protocol: u32::from(versions.protocol),
-                    fault: String::new(),
-                    clock: self.clocks.system_time(),
-                    folder: self.links.peer_versions().identity().data_dir_id,
-                    start: self.links.peer_versions().identity().start_id,
-                };
-                Ok(Bytes::from(reply.encode_to_vec()))
-            }
+            PeerRequest::Release => Ok(Bytes::from(self.node_release().encode_to_vec())),
             PeerRequest::Report => {
                 let reply = self.recent.build_node_report().await;
                 let reply =

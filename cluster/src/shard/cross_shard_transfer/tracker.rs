@@ -296,7 +296,7 @@ mod tests {
         let third = tracker.register_listener(&[decision(2), decision(1)]);
         drop(first);
         let deliver_one = |milestone, number, status| {
-            tracker.deliver_results(vec![(milestone, id(number), sample_result(status))])
+            tracker.deliver_results(vec![(milestone, id(number), sample_result(status))]);
         };
         deliver_one(TransferMilestone::Decision, 1, 5);
         deliver_one(TransferMilestone::End, 2, 6);

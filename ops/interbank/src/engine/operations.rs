@@ -56,7 +56,7 @@ impl PaymentEngine {
             let recall = recall.map(|recall| recall.status);
             match operation {
                 "return" => {
-                    self.start_return(&mut edit, request.parse_reason_code(Some("MS02"))?, user).await?
+                    self.start_return(&mut edit, request.parse_reason_code(Some("MS02"))?, user).await?;
                 }
                 "recall" => self.start_recall(&mut edit, request.parse_reason_code(None)?, user)?,
                 "accept-recall" => {

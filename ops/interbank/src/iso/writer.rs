@@ -175,7 +175,7 @@ impl ElementWriter {
         self.open(path);
         match account {
             AccountNumber::Iban(iban) => {
-                self.write_validated_text("Id/IBAN", Some(iban), values::has_iban_form)
+                self.write_validated_text("Id/IBAN", Some(iban), values::has_iban_form);
             }
             AccountNumber::Other(id) => self.write_text("Id/Othr/Id", id, 34),
         }

@@ -539,25 +539,15 @@ fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> 
     const SIGNED_AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
     let none = ObservedState::default();
+    let payment =
+        ObservedState { anna: -SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none };
     let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-SIGNED_AMOUNT, -1) };
     match operation {
-        CustomerAction::Pay => ObservedState {
-            anna: -SIGNED_AMOUNT,
-            shop: SIGNED_AMOUNT,
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
-            ..none
-        },
+        CustomerAction::Pay => ObservedState { shop: SIGNED_AMOUNT, ..payment },
         CustomerAction::MoveOwn => {
             ObservedState { anna: -SIGNED_AMOUNT, second: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
         }
-        CustomerAction::Withdraw => ObservedState {
-            anna: -SIGNED_AMOUNT,
-            bank: SIGNED_AMOUNT,
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
-            ..none
-        },
+        CustomerAction::Withdraw => ObservedState { bank: SIGNED_AMOUNT, ..payment },
         CustomerAction::Exchange => ObservedState {
             anna: -SIGNED_AMOUNT,
             bank: SIGNED_AMOUNT,

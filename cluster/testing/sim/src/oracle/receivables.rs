@@ -111,7 +111,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &ClientHistory
             }
             Some(_rejected) => {}
             None => {
-                trace.record_failure(&format!("payment {} never received a response", payment.transfer.id))
+                trace.record_failure(&format!("payment {} never received a response", payment.transfer.id));
             }
         }
     }
