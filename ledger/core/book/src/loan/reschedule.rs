@@ -462,8 +462,11 @@ impl LoanLifecycle<'_> {
         }
         let last = indices.last().and_then(|index| self.rows.get_mut(*index));
         let last = last.ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
-        // A waiver closes the instalment, whose waived principal would otherwise accrue again.
-        if last.due_on < on || due_on < on || last.has_waived_debt() {
+        // A waiver or a repayment on the due date closes the instalment, whose principal would otherwise accrue again.
+        let is_repaid_when_due = last.due_on == on
+            && (last.is_settled() || last.paid.principal > last.paid_early.principal)
+            && self.event_behaviour.keeps_closed_periods_closed();
+        if last.due_on < on || due_on < on || last.has_waived_debt() || is_repaid_when_due {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
         last.due_on = due_on;
