@@ -125,7 +125,7 @@ impl Ledger {
         }
     }
 
-    /// Returns a page of an account's statement. See [`statement::build_statement`].
+    /// Returns a page of an account's statement. See [`statement::statement`].
     ///
     /// # Errors
     /// Same as the linked function.
@@ -169,7 +169,7 @@ impl Ledger {
             .map(|lookup| [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.covered(kind)))
     }
 
-    /// Searches for transfers. See [`search::render_transfers_table`].
+    /// Searches for transfers. See [`search::transfers`].
     ///
     /// # Errors
     /// Same as the linked function.

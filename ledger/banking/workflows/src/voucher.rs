@@ -1,4 +1,4 @@
-//! Posts, reverses and lists manual journal vouchers. [`fen_accounting::sample_voucher`] defines their transfers.
+//! Posts, reverses and lists manual journal vouchers. [`fen_accounting::voucher`] defines their transfers.
 //!
 //! The narrative is stored before the voucher is submitted, so that it exists when an approver executes the
 //! proposal. A stored narrative is shown only if it matches the checksum in the ledger.

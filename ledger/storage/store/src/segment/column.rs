@@ -64,7 +64,7 @@ impl OutOfLine {
     }
 }
 
-/// The layout of [`Column::LinearLayout`].
+/// The layout of [`Column::Linear`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct LinearLayout {
     base: u64,
@@ -120,7 +120,7 @@ fn mark_packed(bytes: &[u8], packed: &PackedValues, target: u64, rows: &mut RowB
     }
 }
 
-/// The layout of [`Column::DictionaryLayout`].
+/// The layout of [`Column::Dictionary`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct DictionaryLayout {
     values: usize,
