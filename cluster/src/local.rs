@@ -384,7 +384,7 @@ impl LocalCluster {
         }
     }
 
-    /// Suspends a node's process (SIGSTOP) until it is [resumed](Self::resume).
+    /// Suspends a node's process (SIGSTOP) until it is [resumed](Self::resume_node).
     ///
     /// # Errors
     /// Returns an error if the process is not running.

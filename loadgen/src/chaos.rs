@@ -59,7 +59,7 @@ pub struct ChaosConfig {
     pub shards: u32,
     /// The data directory, which is retained. Defaults to a temporary directory.
     pub data: Option<PathBuf>,
-    /// Whether this process runs [inside the sandbox](sandbox::enter).
+    /// Whether this process runs [inside the sandbox](sandbox::reexec_in_namespaces).
     pub is_sandboxed: bool,
 }
 

@@ -155,7 +155,16 @@ fn run_lints() -> Result<(), ExitCode> {
 /// features of dev-dependencies, and the two variables are those that `cargo clippy` sets.
 fn build_api_docs() -> Result<(), ExitCode> {
     let mut cargo = command_without_package_env(env!("CARGO"));
-    cargo.args(["doc", "--locked", "--workspace", "--no-deps", CI_FEATURES, "--lib", "--examples"]);
+    cargo.args([
+        "doc",
+        "--locked",
+        "--keep-going",
+        "--workspace",
+        "--no-deps",
+        CI_FEATURES,
+        "--lib",
+        "--examples",
+    ]);
     cargo.args(DOCUMENTED_PROGRAMS.iter().flat_map(|program| ["--bin", program]));
     cargo.env("RUSTDOCFLAGS", "--deny warnings").env("RUSTDOC", rustdoc_wrapper());
     let clippy = Path::new(env!("CARGO")).with_file_name("clippy-driver");

@@ -249,7 +249,7 @@ impl ShardGrants {
         }
     }
 
-    /// Authorises an operation for its requester and optional approver. See [`authorize`].
+    /// Authorises an operation for its requester and optional approver. See [`authorize_requesters`].
     ///
     /// # Errors
     /// Returns the missing permission or approval.

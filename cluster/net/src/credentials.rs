@@ -98,7 +98,7 @@ impl CertificateId {
         &self.0
     }
 
-    /// Creates an id from the output of [`Self::text`].
+    /// Creates an id from the output of [`Self::as_str`].
     pub fn from_text(text: &str) -> Self {
         Self(text.into())
     }

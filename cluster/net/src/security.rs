@@ -63,7 +63,7 @@ pub(crate) async fn wait_for_revocation(remote: Option<&RemoteIdentity>) -> NetE
 pub struct ClientAcceptor(Credentials, ClientAuth);
 
 impl ClientAcceptor {
-    /// Creates an acceptor from the same PEM inputs as [`Security::mutual`]. Both sides present a certificate
+    /// Creates an acceptor from the same PEM inputs as [`SecurityMode::mutual_tls`]. Both sides present a certificate
     /// issued by the CA, and negotiate HTTP/2 or HTTP/1.1.
     pub fn new(ca: &str, certificate: &str, key: &str, callers: ClientAuth) -> Result<Self, NetError> {
         Ok(Self(Credentials::new(PemBundle::of(ca, certificate, key))?, callers))

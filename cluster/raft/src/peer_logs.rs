@@ -5,7 +5,7 @@
 //! as the entries themselves.
 //!
 //! A leader in turn announces a commit only once the entries are on its own disk
-//! ([`Tail::durable`](crate::tail::Tail::durable)), so followers know that its log holds everything it
+//! ([`SharedTail::last_durable_through`](crate::tail::SharedTail::last_durable_through)), so followers know that its log holds everything it
 //! reports as committed.
 
 use crate::codec::{BytesReader, BytesWriter};

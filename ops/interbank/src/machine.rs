@@ -15,7 +15,7 @@
 //! ```
 //!
 //! **Contract with the engine.**
-//! - A state is durable before its [`pending_action`](PaymentState::action) runs. Actions are idempotent and run again
+//! - A state is durable before its [`pending_action`](PaymentState::pending_action) runs. Actions are idempotent and run again
 //!   after a restart; the result is the next event.
 //! - The [message](PaymentState::message_to_send) of a phase is stored atomically with the state, and
 //!   delivered at least once.

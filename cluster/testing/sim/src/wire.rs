@@ -133,7 +133,7 @@ impl SimNetwork {
         }
     }
 
-    /// Removes one [block](Self::block) from each route. Overlapping blocks stay in effect.
+    /// Removes one [block](Self::block_routes) from each route. Overlapping blocks stay in effect.
     pub fn unblock_routes(&self, routes: &[(u64, u64)]) {
         let mut state = lock_ignoring_poison(&self.state);
         for route in routes {

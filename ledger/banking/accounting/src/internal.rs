@@ -6,12 +6,12 @@
 //!
 //! | account | opened by | code |
 //! |---|---|---|
-//! | position in a foreign currency | the first exchange | [`POSITION`] |
-//! | its base-currency equivalent | the first exchange | [`EQUIVALENT`] |
-//! | revaluation gains and losses | the first exchange | [`REVALUATION`] |
-//! | the bank's exchange margin | the first exchange | [`MARGIN`] |
+//! | position in a foreign currency | the first exchange | [`POSITION_ACCOUNT_CODE`] |
+//! | its base-currency equivalent | the first exchange | [`EQUIVALENT_ACCOUNT_CODE`] |
+//! | revaluation gains and losses | the first exchange | [`REVALUATION_ACCOUNT_CODE`] |
+//! | the bank's exchange margin | the first exchange | [`MARGIN_ACCOUNT_CODE`] |
 //! | retained earnings, unless the bank already has an account for them | the first year-end close | from the chart |
-//! | the offset of a closed control account | the year-end close | [`CLOSING`] |
+//! | the offset of a closed control account | the year-end close | [`CLOSING_CODE`] |
 //!
 //! Codes from 9,000 up to these belong to control accounts, which only the book itself posts to: loan control
 //! accounts by role, and deposit control accounts from 9,050.

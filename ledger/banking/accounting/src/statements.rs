@@ -89,7 +89,7 @@ fn totals_with_sources(
 /// against the bank's liabilities to others (IAS 32.42).
 ///
 /// # Errors
-/// Same as [`totals`].
+/// Same as [`chart_totals`].
 pub fn balance_sheet_totals(
     books: &dyn Connection,
     chart: &Chart,

@@ -49,7 +49,7 @@ pub enum PayeeMatch {
 }
 
 impl PayeeMatch {
-    /// Classifies a [`score`].
+    /// Classifies a [`match_score`].
     pub fn from_score(score: u32) -> Self {
         match score {
             SCORE_MAX => Self::Match,

@@ -542,7 +542,7 @@ impl<'b> PaymentFiles<'b> {
     /// Writes the report item by item.
     ///
     /// # Errors
-    /// Same as [`Self::report`].
+    /// Same as [`Self::render_report`].
     pub fn write_report(
         &self,
         entry: &BatchEntry,

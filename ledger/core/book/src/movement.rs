@@ -62,7 +62,7 @@ impl Movement {
             & add_to_balance(posted, self.posted)
     }
 
-    /// The inverse of [`Movement::record_posted_interest`]: restores the balances from before the record.
+    /// The inverse of [`Movement::post`]: restores the balances from before the record.
     pub fn revert(self, balances: &mut Balances, side: AccountSide) -> bool {
         let (pending, posted) = side.pending_and_posted_mut(balances);
         add_to_balance(pending, self.released)

@@ -228,10 +228,10 @@ impl PageStore {
         CheckpointDraft::begin(self)
     }
 
-    /// Like [`Self::draft`], but writes uncompressed pages, which release 0.1.0 can also read.
+    /// Like [`Self::begin_draft`], but writes uncompressed pages, which release 0.1.0 can also read.
     ///
     /// # Errors
-    /// Returns the same errors as [`Self::draft`].
+    /// Returns the same errors as [`Self::begin_draft`].
     pub fn uncompressed_draft(&mut self) -> Result<CheckpointDraft<'_>, CheckpointError> {
         let mut draft = self.begin_draft()?;
         draft.disable_compression();

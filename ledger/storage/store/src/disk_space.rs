@@ -12,7 +12,7 @@ use std::time::Duration;
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The shared disk space state of the writers on one disk. Clones share all state.
-/// [`clone_with_own_close_flag`](Self::independent_handle) creates a handle that can be closed independently.
+/// [`clone_with_own_close_flag`](Self::clone_with_own_close_flag) creates a handle that can be closed independently.
 #[derive(Clone, Default, Debug)]
 pub struct DiskSpace {
     closing: Arc<AtomicBool>,

@@ -54,7 +54,7 @@ use fen_book::Timestamp;
 /// Maximum size of an entry's body: a full batch of records plus an envelope.
 pub const BODY_BYTES_MAX: usize = (1 << 20) + (1 << 16);
 
-/// Maximum size of a [`Control::Keep`] blob, which is rewritten into every new segment.
+/// Maximum size of a [`WalControl::Keep`] blob, which is rewritten into every new segment.
 pub const KEEP_BYTES_MAX: usize = 4096;
 
 macro_rules! number {

@@ -179,7 +179,7 @@ pub struct OriginalReference {
     pub instruction_id: Option<String>,
     /// See [`CreditTransfer::end_to_end_id`].
     pub end_to_end_id: Option<String>,
-    /// A [`CreditTransfer::transaction_id`] or [`Return::id`]. `None` refers to the whole message.
+    /// A [`CreditTransfer::transaction_id`] or [`PaymentReturn::id`]. `None` refers to the whole message.
     pub transaction_id: Option<String>,
     /// See [`CreditTransfer::uetr`].
     pub uetr: Option<String>,
@@ -315,12 +315,12 @@ pub struct RecallRequest {
     pub reason: Reason,
 }
 
-/// The response to a recall. It moves no money: an accepted recall is followed by a [`Return`].
+/// The response to a recall. It moves no money: an accepted recall is followed by a [`PaymentReturn`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecallResolution {
     /// The response's id.
     pub id: String,
-    /// The [`Recall::id`].
+    /// The [`RecallRequest::id`].
     pub recall_id: Option<String>,
     /// The recalled transfer.
     pub original: OriginalReference,
@@ -384,7 +384,7 @@ pub struct SettlementEntry {
     pub message_name: Option<String>,
     /// See [`CreditTransfer::end_to_end_id`].
     pub end_to_end_id: Option<String>,
-    /// A [`CreditTransfer::transaction_id`] or [`Return::id`].
+    /// A [`CreditTransfer::transaction_id`] or [`PaymentReturn::id`].
     pub transaction_id: Option<String>,
 }
 

@@ -13,7 +13,7 @@ const MAGIC: [u8; 8] = *b"FEN-WAL\n";
 /// The offset of the first batch in a segment.
 pub(super) const FIRST_BATCH: u64 = BLOCK_BYTES as u64;
 
-/// The maximum segment size. Its offsets fit comfortably in [`Position::offset`](super::Position::offset).
+/// The maximum segment size. Its offsets fit comfortably in [`FramePosition::offset`](super::FramePosition::offset).
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
 /// Returns the file name of a segment. The names sort in numeric order.

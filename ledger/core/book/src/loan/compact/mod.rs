@@ -297,7 +297,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the interest that accrues but is not billed yet; see
-    /// [`LoanLifecycle::unbilled_accrual`](super::lifecycle::LoanLifecycle::unbilled).
+    /// [`LoanLifecycle::unbilled_accrual`](super::lifecycle::LoanLifecycle::unbilled_accrual).
     pub(crate) fn unbilled_accrual(&self) -> UnbilledAccrual {
         let compact = &self.compact;
         if self.is_closed() || self.is_non_accrual() {
