@@ -519,6 +519,10 @@ impl LoanLifecycle<'_> {
     /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
     /// automatic when interest accrues on the balance, unless it was fixed at origination.
     pub(super) fn settle_early(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
+        // After a backdated write-off, no interest is left to recalculate.
+        if self.written_off_on.is_some() && self.posting_behaviour.writes_off_amount_owed() {
+            return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
+        }
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
