@@ -27,10 +27,8 @@ impl LoanLifecycle<'_> {
         if !advance.paid_instalment_keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
-        let mut rest = self.restore_advance_payments(&advance, effect);
-        if advance.paid_instalment_keys().next().is_some() {
-            rest += self.settle_if_covered_by_advance(effect);
-        }
+        let rest =
+            self.restore_advance_payments(&advance, effect) + self.settle_if_covered_by_advance(effect);
         self.add_overpaid(rest, on);
         let after = self.due_dates();
         let is_deferred = after > before || after.last() > before.last();

@@ -84,6 +84,7 @@ impl LoanLifecycle<'_> {
             row.paid.principal.is_positive()
                 || row.paid.interest > row.paid_early.interest
                 || row.has_waived_debt()
+                || self.outstanding().principal.is_zero()
                 || self.is_period_closed(first, row)
                 || self.is_marked_above_arrears(row, on)
         };
