@@ -232,8 +232,16 @@ impl LoanLifecycle<'_> {
         let mut unbilled = if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of) };
         // Arrears that are held in suspense are a receivable, not an accrual.
         for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > as_of) {
-            if !is_settled && self.is_interest_held_in_suspense(row, &product.classes) {
+            let is_held = self.is_interest_held_in_suspense(row, &product.classes);
+            if !is_settled && is_held {
                 unbilled.recognised_early += row.due.interest - row.paid.interest - row.waived.interest;
+            } else if is_settled
+                && !is_held
+                && self.posting_behaviour.keeps_settlement_final()
+                && !classify(self, product, as_of).is_non_accrual
+            {
+                // A settled loan has unpaid arrears if a chargeback was restructured.
+                unbilled.recognised_early -= row.outstanding().interest;
             }
         }
         if !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest() {
