@@ -6,7 +6,7 @@
 //! the hashes of the model, policy and features. These three inputs are enough to reproduce the decision.
 //!
 //! ```
-//! use fen_credit::{FeatureInput, FeatureReader, Model, Schema, Scorer, Scratch};
+//! use fen_credit::{FeatureInput, FeatureReader, FeatureSchema, Model, Scorer, ScorerScratch};
 //!
 //! let card = br#"
 //! [scorecard]
@@ -16,15 +16,15 @@
 //! bands = [ { below = 24, points = 20 }, { points = 35.5 } ]
 //! "#;
 //! let model = Model::read(card).unwrap();
-//! let schema = Schema::of([model.features()]).unwrap();
+//! let schema = FeatureSchema::merge_features([model.features()]).unwrap();
 //! let scorer = Scorer::new(model, &schema).unwrap();
 //!
 //! let mut reader = FeatureReader::new(&schema);
-//! reader.put("months_employed", FeatureInput::Number("24"));
+//! reader.add_feature("months_employed", FeatureInput::Number("24"));
 //! let features = reader.finish().unwrap();
-//! assert_eq!(scorer.score(&features, &mut Scratch::default()).to_string(), "335.5");
+//! assert_eq!(scorer.score(&features, &mut ScorerScratch::default()).to_string(), "335.5");
 //!
-//! reader.put("months", FeatureInput::Number("24"));
+//! reader.add_feature("months", FeatureInput::Number("24"));
 //! assert_eq!(reader.finish().unwrap_err()[0].to_string(), "months: no model uses this feature");
 //! ```
 //!
