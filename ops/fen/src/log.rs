@@ -44,6 +44,7 @@ pub(crate) fn enable_ledger_warning_log() {
 }
 
 /// A guard that flushes the remaining traces when dropped.
+#[derive(Default)]
 pub(crate) struct TraceGuard {
     #[cfg(feature = "traces")]
     _sender: Option<sent::TracerProviderGuard>,
@@ -80,7 +81,7 @@ pub(crate) fn init(
         .and(unless_stopping);
     let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
     let fmt_layer = if json { fmt_layer.json().flatten_event(true).boxed() } else { fmt_layer.boxed() };
-    let (layer, sender) = sent::layer_for(traces, node)?;
+    let (layer, sender) = sent::trace_export_layer(traces, node)?;
     // `None` would act as a layer without a filter, so every span would be created and then ignored.
     let layer = layer.unwrap_or_else(|| Identity::new().with_filter(LevelFilter::OFF).boxed());
     tracing_subscriber::registry().with(layer).with(fmt_layer.and_then(RecentLog).with_filter(filter)).init();
@@ -99,7 +100,11 @@ impl<S: tracing::Subscriber> Layer<S> for RecentLog {
 type SpanLayer = Option<Box<dyn Layer<Registry> + Send + Sync>>;
 
 #[cfg(not(feature = "traces"))]
-mod sent {
+use without_traces as sent;
+
+// CI builds only with the feature, so this module is compiled in both cases.
+#[cfg_attr(feature = "traces", allow(dead_code, reason = "only used without the traces feature"))]
+mod without_traces {
     use super::{SpanLayer, TraceGuard};
     use crate::exit::Failure;
 
@@ -108,10 +113,10 @@ mod sent {
         _node: u64,
     ) -> Result<(SpanLayer, TraceGuard), Failure> {
         if address.is_none() {
-            return Ok((None, TraceGuard {}));
+            return Ok((None, TraceGuard::default()));
         }
         Err(Failure::usage("--traces: this build sends none")
-            .help("install the Fen package, or build with --features traces"))
+            .with_help("install the Fen package, or build with --features traces"))
     }
 }
 
@@ -180,8 +185,11 @@ mod sent {
     }
 
     /// Creates the trace export layer. Must be called within a runtime, which drives the connection.
-    pub(super) fn layer_for(address: Option<&str>, node: u64) -> Result<(SpanLayer, TraceGuard), Failure> {
-        let Some(address) = address else { return Ok((None, TraceGuard { _sender: None })) };
+    pub(super) fn trace_export_layer(
+        address: Option<&str>,
+        node: u64,
+    ) -> Result<(SpanLayer, TraceGuard), Failure> {
+        let Some(address) = address else { return Ok((None, TraceGuard::default())) };
         if !address.starts_with("http://") {
             return Err(Failure::usage(format!(
                 "--traces {address}: not an address like http://127.0.0.1:4317"
