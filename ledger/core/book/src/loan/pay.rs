@@ -691,6 +691,10 @@ impl LoanLifecycle<'_> {
         self.rows.push(row);
         self.sort_rows();
         self.adjust_after_prepayment(on)?;
+        if self.event_behaviour.subsidises_partly_prepaid_interest() {
+            // The rest pays the instalments net of their new subsidy.
+            self.assign_subsidy_to_rows();
+        }
         Ok(self.allocate_payment(amount - paid.total(), on, InAdvance::NextInstalments, effect))
     }
 
