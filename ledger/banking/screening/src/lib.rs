@@ -11,9 +11,9 @@
 //! ```
 //!
 //! ```
-//! use fen_screening::{Name, PayeeMatch, score, verify_payee, MATCH_SCORE};
+//! use fen_screening::{PreparedName, PayeeMatch, match_score, verify_payee, MATCH_SCORE};
 //!
-//! assert!(score(&Name::new("Muhammad al-Hasan"), &Name::new("AL HASSAN, Mohammed")) >= MATCH_SCORE);
+//! assert!(match_score(&PreparedName::new("Muhammad al-Hasan"), &PreparedName::new("AL HASSAN, Mohammed")) >= MATCH_SCORE);
 //! assert_eq!(verify_payee("Ms Zoë Müller", "Muller, Zoe"), PayeeMatch::Match);
 //! ```
 //!

@@ -13,14 +13,14 @@
 //! | read settings and other hand-written text | [`read_document`], [`from_toml`], [`confusable_hint`] |
 //!
 //! ```
-//! use fen_tabular::{AmountFormat, Table, TableConfig};
+//! use fen_tabular::{AmountFormat, TableReader, TableConfig};
 //!
 //! let file = "Statement of March;\n\nDate;Amount;Text\n2026-03-02;-1.234,50;rent\n";
 //! let config = TableConfig { columns: vec!["date".into(), "amount".into()], ..TableConfig::default() };
-//! let mut table = Table::open(file.as_bytes(), &config).unwrap();
-//! let amount = table.column("AMOUNT").unwrap().unwrap();
+//! let mut table = TableReader::open(file.as_bytes(), &config).unwrap();
+//! let amount = table.find_column("AMOUNT").unwrap().unwrap();
 //!
-//! let euros = AmountFormat { decimal: Some(','), ..AmountFormat::of(2) };
+//! let euros = AmountFormat { decimal: Some(','), ..AmountFormat::with_decimals(2) };
 //! let row = table.next_row().unwrap().unwrap();
 //! assert_eq!((row.line(), euros.read(row.cell(amount)).unwrap()), (4, -123_450));
 //! assert!(table.next_row().unwrap().is_none());
