@@ -1,7 +1,7 @@
 //! Calculates which fraction of an instalment's interest is subsidised if its days bear different rates.
 //!
 //! An instalment's interest has up to three parts: what earlier periods deferred to it, what an event set aside in
-//! `interest_settled`, and what accrues from its first accrual day. The days of the second part are no longer known, so
+//! `interest_settled`, and what accrues from its first accrual day. A row does not store the days of the second part, so
 //! **an event that sets interest aside records its fraction first**.
 
 use super::{ChargedDays, Subsidy};
@@ -47,13 +47,15 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether some of a row's interest can be subsidised at another rate than the latest.
     pub(super) fn has_earlier_rate(&self, index: usize) -> bool {
+        if !self.subsidises_by_day {
+            return false;
+        }
         let has_earlier_rate = |row: &Row| {
             self.set_aside_subsidy_fractions.contains_key(&row.key)
                 || self.rates.iter().any(|(on, _)| *on > row.from)
         };
         let mut rows = self.rows_deferred_to(index).into_iter().chain([index]);
-        self.subsidises_by_day
-            && self.rows.get(index).is_some_and(|row| row.span.is_some())
+        self.rows.get(index).is_some_and(|row| row.span.is_some())
             && rows.any(|index| self.rows.get(index).is_some_and(has_earlier_rate))
     }
 
