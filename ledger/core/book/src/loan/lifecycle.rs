@@ -14,8 +14,8 @@
 //! **Out of scope.** Accounts and postings (they are derived from the difference between two states),
 //! rejecting an event because of the borrower's balance, and any clock.
 //!
-//! This file has the state and dispatches the events. The rules are in `pay.rs`, `charges.rs`, `overpayment.rs`,
-//! `reschedule.rs`, `restructure.rs` and `losses.rs`.
+//! This file has the state and dispatches the events. The rules are in `draw.rs`, `pay.rs`, `settlement.rs`,
+//! `charges.rs`, `overpayment.rs`, `reschedule.rs`, `restructure.rs` and `losses.rs`.
 //!
 //! Tested against published scenarios of other engines in `tests/published_scenarios`.
 

@@ -1,0 +1,294 @@
+//! Adds a draw to a loan's schedule.
+//!
+//! The first draw creates the instalments. A further draw adds the difference between the plans without and with it, so
+//! earlier payments and reschedulings stay in effect. It accrues interest only from its own date.
+
+use super::accrual::{self, ExactInterest};
+use super::contract::InterestOn;
+use super::conversion::{from_schedule_money, to_schedule_money};
+use super::lifecycle::{LoanLifecycle, ScheduleStart};
+use super::money::Money;
+use super::reprice::{planned_level, prorated_planned_interest};
+use super::row::{Level, Row, RowKind};
+use super::status::LoanStatus;
+use super::subsidy::ChargedDays;
+use fen_terms::{Amortisation, Day, Draw, Instalment, LaterDraws, Terms, Timing, schedule};
+
+impl LoanLifecycle<'_> {
+    /// Adds a draw to the schedule: each row receives the difference between the plans without and with the
+    /// draw. A draw on or after the last due date starts its own schedule, after the earlier instalments.
+    pub(super) fn add_draw_to_schedule(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
+        self.record_settled_payments();
+        self.reopen_settled_period(on);
+        self.is_settled_early = false;
+        let is_first = self.draws.is_empty();
+        let starts_schedule = is_first || self.has_ended(on);
+        self.cap_past_instalment_amounts(on, starts_schedule);
+        if starts_schedule && !is_first {
+            self.fix_subsidies_before_grace_changes(on);
+            self.begin_schedule();
+            self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
+        }
+        if starts_schedule {
+            self.roll_due_dates(on)?;
+        } else {
+            self.switch_bullet_to_daily();
+            self.freeze_accrued_fixed_interest(on);
+        }
+        let before = if starts_schedule { Vec::new() } else { self.planned_instalments()? };
+        self.draws.push(Draw { on, amount: to_schedule_money(amount) });
+        let mut after = self.planned_instalments()?;
+        if !starts_schedule {
+            self.prorate_flat_interest_of_draw(to_schedule_money(amount), on, &mut after)?;
+        }
+        let is_instalment = |row: &&Instalment| row.kind == fen_terms::RowKind::Instalment;
+        let old: Vec<&Instalment> = before.iter().filter(is_instalment).collect();
+        let spreads_over_past = !starts_schedule && self.terms.later_draws == LaterDraws::WholeTerm;
+        let keeps_past = spreads_over_past && self.contract.behaviour.keeps_past_instalments_on_draw();
+        let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
+        let first_affected = past.saturating_sub(self.schedule_start().instalments);
+        let offset = self.instalments_before_bullet();
+        let current = self.first_due_after(on);
+        let has_no_period = !starts_schedule && self.current_instalment_index(on).is_none();
+        let deferred_before = self.planned_interest_of_billing_row(current);
+        for (index, planned) in after.iter().filter(is_instalment).enumerate() {
+            let ordinal = index.saturating_add(offset);
+            if ordinal >= first_affected {
+                self.apply_planned_instalment(ordinal, old.get(index).copied(), planned);
+            }
+        }
+        self.preserve_paid_principal();
+        self.raise_last_instalment_level();
+        self.add_down_payments(&before, &after);
+        self.sort_rows();
+        self.assign_spans(self.first_due_after(on))?;
+        if has_no_period {
+            self.start_restored_period(on);
+        }
+        self.spread_deferred_interest(
+            current,
+            self.planned_interest_of_billing_row(current) - deferred_before,
+        );
+        self.movements.push((on, -amount));
+        self.charge_day_of_draw(amount, on);
+        if keeps_past {
+            // The share of the draw that would have fallen on past instalments goes to the last instalment.
+            self.recalculate_instalments(past, self.actual_balance_cutoff());
+        } else if !starts_schedule && !self.changed_periods.is_empty() && !self.is_interest_fixed() {
+            // The plan charges every listed period in full.
+            self.recalculate_instalments(self.first_due_after(on), self.actual_balance_cutoff());
+        }
+        self.apply_instalment_fees(on);
+        if self.contract.interest_on == InterestOn::Balance {
+            self.recalculate_instalments(0, Some(on));
+        }
+        Ok(())
+    }
+
+    /// Sets aside a draw's interest for its first day, if an earlier event of that day has moved the start of the current
+    /// period to the next.
+    fn charge_day_of_draw(&mut self, amount: Money, on: Day) {
+        let applies = self.event_behaviour.keeps_past_days_when_drawing() && !self.is_interest_fixed();
+        let current =
+            self.current_instalment_index(on).filter(|index| applies && !self.accrues_nothing(*index));
+        let Some(index) = current else { return };
+        let row = self.rows.get(index).filter(|row| on.plus_days(1) == Some(row.from));
+        let Some((span, tomorrow)) = row.and_then(|row| Some((row.span?, row.from))) else { return };
+        let mut exact = ExactInterest::default();
+        exact.add_interest_on(
+            amount,
+            accrual::accrual_parameters(self.contract, self.rate_on(on)).factor(&span, on, tomorrow),
+        );
+        let interest = exact.round(self.contract);
+        self.keep_subsidy_fraction_of_added(index, interest);
+        if let Some(row) = self.rows.get_mut(index) {
+            row.interest_settled += interest;
+        }
+    }
+
+    /// Starts the current period on the day of a draw that has restored it. The prepayment that removed it has charged
+    /// the earlier days.
+    fn start_restored_period(&mut self, on: Day) {
+        let current = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
+        if let Some(row) = current.filter(|_| self.event_behaviour.keeps_past_days_when_drawing()) {
+            (row.from, row.planned_from) = (row.from.max(on), row.planned_from.max(on));
+        }
+    }
+
+    /// Prepares the current period of a settled loan for a draw. The days before the draw keep the interest
+    /// that the settlement charged, which can be less than the schedule's.
+    fn reopen_settled_period(&mut self, on: Day) {
+        if !self.is_settled_early || !self.event_behaviour.keeps_settlement_final() {
+            return;
+        }
+        let follows_schedule = self.contract.interest_on == InterestOn::Schedule && !self.is_interest_fixed();
+        let Some(index) = self.current_instalment_index(on) else { return };
+        let Some(row) = self.rows.get(index) else { return };
+        self.fixed_subsidies.remove(&row.key);
+        if follows_schedule && row.from < on {
+            self.freeze_interest_before(index, on, row.due.interest - row.interest_carried);
+        }
+    }
+
+    /// Lowers the level of each past instalment to what it billed. One that was below its level, because
+    /// little principal was left, would otherwise take principal of a new draw.
+    fn cap_past_instalment_amounts(&mut self, on: Day, starts_schedule: bool) {
+        if !self.event_behaviour.keeps_past_days_when_drawing() {
+            return;
+        }
+        let is_past =
+            |row: &&mut Row| row.kind == RowKind::Instalment && (row.due_on < on || starts_schedule);
+        for row in self.rows.iter_mut().filter(is_past) {
+            row.level = match row.level {
+                Level::Total(total) => Level::Total(total.min(row.principal_scheduled() + row.due.interest)),
+                Level::Principal(principal) => Level::Principal(principal.min(row.principal_scheduled())),
+            };
+        }
+    }
+
+    /// Returns the number of rows that restructurings left before a bullet loan's current instalment. The
+    /// plan has only that instalment.
+    fn instalments_before_bullet(&self) -> usize {
+        if self.terms.amortisation != Amortisation::Bullet
+            || !self.event_behaviour.keeps_past_days_when_drawing()
+        {
+            return 0;
+        }
+        self.instalment_row_indices().skip(self.schedule_start().instalments).count().saturating_sub(1)
+    }
+
+    /// Sets aside the fixed interest that the current period has accrued by a day, so that interest added to
+    /// the period accrues only over its remaining days.
+    fn freeze_accrued_fixed_interest(&mut self, on: Day) {
+        if !self.is_interest_fixed() || !self.event_behaviour.keeps_past_days_when_drawing() {
+            return;
+        }
+        let Some(index) = self.current_instalment_index(on) else { return };
+        self.keep_period_subsidy_fraction(index, ChargedDays::Before(on));
+        if let Some(row) = self.rows.get_mut(index).filter(|row| row.from < on) {
+            let [accrued, total] = [on, row.due_on]
+                .map(|until| accrual::round_interest(self.contract, &prorated_planned_interest(row, until)));
+            row.interest_settled += accrued;
+            (row.interest_planned, row.from, row.planned_from) = (total - accrued, on, on);
+        }
+    }
+
+    /// Returns the index of the first instalment that takes a share of a whole-term draw. An instalment due
+    /// on that day does.
+    fn first_instalment_for_draw(&self, on: Day) -> usize {
+        if !self.contract.behaviour.includes_draws_of_due_days() {
+            return self.first_due_after(on);
+        }
+        self.instalment_row_indices()
+            .filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on < on))
+            .count()
+    }
+
+    /// Returns whether all instalments were due by this day and the terms define how to generate further
+    /// ones.
+    fn has_ended(&self, on: Day) -> bool {
+        let last_due = self
+            .instalment_row_indices()
+            .filter_map(|index| self.rows.get(index))
+            .map(|row| row.due_on)
+            .max();
+        matches!(self.contract.terms.timing, Timing::Regular { .. })
+            // A prepayment of all principal can have removed every instalment.
+            && last_due.map_or(self.event_behaviour.keeps_past_days_when_drawing(), |last| last <= on)
+    }
+
+    /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
+    fn begin_schedule(&mut self) {
+        self.later_schedules.push(ScheduleStart {
+            instalments: self.instalment_row_indices().count(),
+            draws: self.draws.len(),
+        });
+        self.terms.grace = self.contract.terms.grace;
+        self.terms.timing = self.contract.terms.timing.clone();
+        if let Timing::Regular { first_due_on, .. } = &mut self.terms.timing {
+            *first_due_on = None;
+        }
+    }
+
+    /// Returns the plan for all draws so far under the current terms.
+    pub(super) fn planned_instalments(&self) -> Result<Vec<Instalment>, LoanStatus> {
+        let mut terms = self.terms.clone();
+        terms.disbursements = self.draws.iter().skip(self.schedule_start().draws).copied().collect();
+        terms.principal =
+            to_schedule_money(terms.disbursements.iter().map(|draw| from_schedule_money(draw.amount)).sum());
+        terms.disbursed_on = self.schedule_start_date();
+        let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?.instalments;
+        let includes_due_day_draws = self.terms.later_draws == LaterDraws::WholeTerm
+            && self.contract.behaviour.includes_draws_of_due_days();
+        if includes_due_day_draws {
+            Self::plan_draws_on_due_dates(&terms, &mut planned)?;
+        }
+        Ok(planned)
+    }
+
+    /// A further draw on a due date accrues interest from that date, but is included in the principal of that
+    /// day's instalment as if it had been drawn the day before.
+    fn plan_draws_on_due_dates(terms: &Terms, planned: &mut [Instalment]) -> Result<(), LoanStatus> {
+        let is_instalment = |row: &Instalment| row.kind == fen_terms::RowKind::Instalment;
+        let is_due = |on: Day| planned.iter().any(|row| is_instalment(row) && row.due == on);
+        let mut before = terms.clone();
+        let mut has_moved = false;
+        for draw in before.disbursements.iter_mut().skip(1).filter(|draw| is_due(draw.on)) {
+            draw.on = draw.on.plus_days(-1).unwrap_or(draw.on);
+            has_moved = true;
+        }
+        if has_moved {
+            let earlier = schedule(&before).map_err(LoanStatus::Terms)?.instalments;
+            let earlier = earlier.iter().filter(|row| is_instalment(row));
+            for (row, earlier) in planned.iter_mut().filter(|row| is_instalment(row)).zip(earlier) {
+                row.principal = earlier.principal;
+            }
+        }
+        Ok(())
+    }
+
+    fn apply_planned_instalment(&mut self, ordinal: usize, before: Option<&Instalment>, after: &Instalment) {
+        let principal = from_schedule_money(after.principal)
+            - before.map_or(Money::ZERO, |row| from_schedule_money(row.principal));
+        let interest = from_schedule_money(after.interest)
+            - before.map_or(Money::ZERO, |row| from_schedule_money(row.interest));
+        let is_in_grace = ordinal < usize::from(self.terms.grace.principal);
+        let is_level = self.terms.amortisation == Amortisation::EqualInstalment && !is_in_grace;
+        let ordinal = self.schedule_start().instalments.saturating_add(ordinal);
+        let index = self.instalment_row_indices().nth(ordinal).unwrap_or(self.rows.len());
+        if index == self.rows.len() {
+            let row = Row::new(self.next_key(), RowKind::Instalment, after.from, after.due);
+            self.rows.push(row);
+        }
+        let Some(row) = self.rows.get_mut(index) else { return };
+        row.due.principal += principal;
+        row.due.interest += interest;
+        row.interest_planned += interest;
+        row.level = match row.level {
+            Level::Total(total) if is_level => Level::Total(total + principal + interest),
+            Level::Total(_) | Level::Principal(_) => planned_level(row, is_level),
+        };
+    }
+
+    /// Raises the last level instalment to the amount of the previous one if it is planned smaller. It owes
+    /// the remainder, whatever that turns out to be.
+    fn raise_last_instalment_level(&mut self) {
+        let indices: Vec<usize> = self.instalment_row_indices().collect();
+        let [.., before, last] = indices.as_slice() else { return };
+        let before = self.rows.get(*before).map(|row| row.level);
+        if let (Some(Level::Total(before)), Some(row)) = (before, self.rows.get_mut(*last)) {
+            row.level = Level::Total(before.max(row.principal_scheduled() + row.due.interest));
+        }
+    }
+
+    fn add_down_payments(&mut self, before: &[Instalment], after: &[Instalment]) {
+        let is_down_payment = |row: &&Instalment| row.kind == fen_terms::RowKind::DownPayment;
+        let known = before.iter().filter(is_down_payment).count();
+        for planned in after.iter().filter(is_down_payment).skip(known) {
+            let mut row = Row::new(self.next_key(), RowKind::DownPayment, planned.due, planned.due);
+            row.due.principal = from_schedule_money(planned.principal);
+            row.level = Level::Principal(row.due.principal);
+            self.rows.push(row);
+        }
+    }
+}

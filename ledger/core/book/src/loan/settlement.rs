@@ -1,0 +1,322 @@
+//! Early settlement: the amount that repays a loan on a date, and the end of its interest once that is paid.
+//!
+//! A settlement charges the current period up to its date, or in full if the product requires that. It refunds interest
+//! that was paid for later days. The instalments stay in the schedule, and their principal accrues nothing further.
+
+use super::allocation::{Age, InAdvance};
+use super::contract::{InterestOn, SettlementDay};
+use super::lifecycle::{Effect, LoanLifecycle};
+use super::money::{Money, Parts};
+use super::row::{Row, RowKind};
+use fen_terms::Day;
+
+impl LoanLifecycle<'_> {
+    /// Returns whether an amount settles the loan early. If no future instalments remain, it is allocated
+    /// like any other payment.
+    pub(super) fn is_settled_by(&self, amount: Money, on: Day) -> bool {
+        let open = self.outstanding();
+        let interest_paid: Money = self.rows.iter().map(|row| row.paid.interest).sum();
+        // The payoff amount is never below this bound, and is more expensive to compute.
+        if !self.contract.behaviour.settles_on_sufficient_repayment()
+            || amount + interest_paid < open.principal
+        {
+            return false;
+        }
+        let owed = self.payoff(on) + self.overpaid;
+        let is_future = |row: &Row| row.age(on) == Age::InAdvance && !row.is_settled();
+        let accrues_on_balance =
+            self.contract.interest_on == InterestOn::Balance && self.rows.iter().any(is_future);
+        amount >= owed && (accrues_on_balance || owed < open.total())
+    }
+
+    /// Returns the payoff amount on a date: amounts due, interest to date, all principal and all charges,
+    /// less interest paid for future days.
+    pub fn payoff(&self, on: Day) -> Money {
+        self.owed_on_settlement(on).total() - self.overpaid - self.unearned_interest_paid(on)
+    }
+
+    /// Returns the amounts owed on a date, as the general ledger holds them. Interest paid for future days
+    /// reduces the interest owed, but never the principal. The payoff amount is the total less the rest of
+    /// that interest and any overpayment.
+    pub fn owed_today(&self, on: Day) -> Parts {
+        let owed = self.owed_on_settlement(on);
+        Parts { interest: (owed.interest - self.unearned_interest_paid(on)).or_zero(), ..owed }
+    }
+
+    pub(super) fn unearned_interest_paid(&self, on: Day) -> Money {
+        self.unearned_interest_by_row(on).into_iter().map(|(_, amount)| amount).sum()
+    }
+
+    /// Returns the interest that was paid on future instalments but has not accrued if the loan is settled on
+    /// a date, by row key. Loans under earlier behaviour versions do not refund it.
+    pub(super) fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
+        // An early settlement has already refunded it.
+        let is_settled = self.is_settled_early && self.event_behaviour.keeps_settlement_final();
+        let is_final = is_settled || self.written_off_on.is_some() || self.concessions.is_negotiated;
+        if !self.contract.behaviour.refunds_unearned_interest() || is_final {
+            return Vec::new();
+        }
+        let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
+        if self.contract.interest_on == InterestOn::Balance {
+            return if charges_full_period { Vec::new() } else { self.interest_paid_twice(on) };
+        }
+        let (current, _) = self.interest_to_date(on);
+        let future = |(_, row): &(usize, &Row)| {
+            row.kind == RowKind::Instalment
+                && row.age(on) == Age::InAdvance
+                && row.paid.interest.is_positive()
+        };
+        let rows = self.rows.iter().enumerate().filter(future).map(|(row_index, row)| {
+            let accrued = if Some(row_index) != current {
+                Money::ZERO
+            } else if charges_full_period && on > row.from {
+                row.due.interest - row.waived.interest
+            } else {
+                self.instalment_interest_to(row_index, on)
+            };
+            let borrower_share = accrued - self.subsidy_on_interest(accrued, row_index, on);
+            (row.key, (row.paid.interest - borrower_share).or_zero())
+        });
+        rows.filter(|(_, amount)| amount.is_positive()).collect()
+    }
+
+    /// Returns interest that was paid twice. Interest on the balance is never paid for future days, but an
+    /// instalment may have paid that of an earlier one, which a further draw then reopened and which billed
+    /// it again.
+    fn interest_paid_twice(&self, on: Day) -> Vec<(u32, Money)> {
+        let Some(current) =
+            self.current_instalment_index(on).filter(|_| self.outstanding().principal.is_positive())
+        else {
+            return Vec::new();
+        };
+        let mut duplicate = self.interest_paid_from(current) - self.instalment_interest_to(current, on);
+        let future = self.rows.iter().skip(current).rev().filter(|row| row.kind == RowKind::Instalment);
+        let parts = future.map(|row| {
+            let part = duplicate.min(row.paid.interest).or_zero();
+            duplicate -= part;
+            (row.key, part)
+        });
+        parts.filter(|(_, part)| part.is_positive()).collect()
+    }
+
+    /// Returns the interest paid on an instalment and all later ones.
+    fn interest_paid_from(&self, index: usize) -> Money {
+        let rows = self.rows.iter().skip(index).filter(|row| row.kind == RowKind::Instalment);
+        rows.map(|row| row.paid.interest).sum()
+    }
+
+    /// Returns the amount that settles the loan by component, ignoring any overpayment. Only accrued interest
+    /// is included.
+    pub fn owed_on_settlement(&self, on: Day) -> Parts {
+        if self.written_off_on.is_some() || self.concessions.is_negotiated {
+            return self.outstanding();
+        }
+        if !self.dues_reduce_interest(on) {
+            return self.owed_at_current_balance(on);
+        }
+        let mut after_dues = self.clone();
+        let mut dues = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+        after_dues.pay_amounts_due(self.outstanding().total(), on, &mut dues);
+        dues.parts + after_dues.owed_at_current_balance(on)
+    }
+
+    /// Returns whether paying the amounts due first reduces the settlement day's interest, as it does when
+    /// interest accrues on the balance. Loans under earlier behaviour versions are charged on the full
+    /// balance.
+    fn dues_reduce_interest(&self, on: Day) -> bool {
+        let is_due = |row: &Row| row.age(on) != Age::InAdvance && row.outstanding().principal.is_positive();
+        self.contract.behaviour.exempts_dues_on_settlement_day()
+            && self.contract.interest_on == InterestOn::Balance
+            && self.contract.settlement_day == SettlementDay::BearsInterest
+            && self.rows.iter().any(is_due)
+    }
+
+    fn owed_at_current_balance(&self, on: Day) -> Parts {
+        let (index, interest) = self.settlement_interest(on);
+        let mut sum = Parts::ZERO;
+        for (row_index, row) in self.rows.iter().enumerate() {
+            let mut parts = row.outstanding();
+            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
+                let is_current = Some(row_index) == index;
+                let subsidy = self.subsidy_on_interest(row.paid.interest + interest, row_index, on);
+                parts.interest = if is_current { (interest - subsidy).or_zero() } else { Money::ZERO };
+                parts.fees -= if is_current { Money::ZERO } else { row.fees_deferred(on).0 };
+            }
+            sum += parts;
+        }
+        sum
+    }
+
+    /// Returns the unpaid interest of the current period up to a date.
+    pub fn accrued(&self, on: Day) -> Money {
+        if self.concessions.is_negotiated { Money::ZERO } else { self.interest_to_date(on).1 }
+    }
+
+    /// Returns the instalment whose period contains a date, and its unpaid interest up to that date.
+    pub(super) fn interest_to_date(&self, on: Day) -> (Option<usize>, Money) {
+        let Some(index) = self.current_instalment_index(on) else { return (None, Money::ZERO) };
+        let Some(row) = self.rows.get(index) else { return (None, Money::ZERO) };
+        if self.has_stopped_billing(index) {
+            return (Some(index), Money::ZERO);
+        }
+        // Once an instalment is paid in advance, later instalments carry the interest for its remaining days.
+        // Earlier behaviour versions charged that interest again.
+        let is_carried_forward = self.contract.interest_on == InterestOn::Balance
+            && self.contract.behaviour.bills_deferred_interest_once();
+        let paid = if is_carried_forward { self.interest_paid_from(index) } else { row.paid.interest };
+        (Some(index), (self.instalment_interest_to(index, on) - paid).or_zero())
+    }
+
+    /// Returns whether no instalment from `index` on can bill interest. A charge-off freezes the schedule, so only a
+    /// payment to an open instalment bills it.
+    fn has_stopped_billing(&self, index: usize) -> bool {
+        self.charged_off.is_some()
+            && self.contract.interest_on == InterestOn::Balance
+            && self.event_behaviour.keeps_settlement_final()
+            && self.rows.iter().skip(index).all(|row| row.kind != RowKind::Instalment || row.is_settled())
+    }
+
+    /// Returns the current instalment and the interest that settlement on a date collects from it. This is
+    /// the interest to date or, if the product requires it, the interest for the whole period once that has
+    /// started.
+    fn settlement_interest(&self, on: Day) -> (Option<usize>, Money) {
+        let (current, to_date) = self.interest_to_date(on);
+        let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
+        let for_period = current.filter(|_| charges_full_period).and_then(|index| {
+            let row = self.rows.get(index).filter(|row| on > row.from)?;
+            // With interest on the balance, the instalment that bills deferred interest also holds its payments.
+            let is_paid_later = self.contract.interest_on == InterestOn::Balance && self.is_deferring(index);
+            let paid = if is_paid_later { self.interest_paid_from(index) } else { row.paid.interest };
+            Some((self.whole_period_interest(index) - paid - row.waived.interest).or_zero())
+        });
+        (current, for_period.unwrap_or(to_date))
+    }
+
+    /// Returns an instalment's interest up to its due date, including what it defers to a later one.
+    fn whole_period_interest(&self, index: usize) -> Money {
+        let Some(row) = self.rows.get(index) else { return Money::ZERO };
+        if !self.is_deferring(index) {
+            return row.due.interest;
+        }
+        let as_of = self.actual_balance_cutoff().map(|day| self.repricing_cutoff(day));
+        let mut exact = self.exact_interest_until(index, row.due_on, as_of);
+        exact.add_exact(self.deferred_interest(index).into());
+        exact.round(self.contract) + row.interest_carried
+    }
+
+    /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
+    /// automatic when interest accrues on the balance, unless it was fixed at origination.
+    pub(super) fn settle_early(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
+        // After a backdated write-off, no interest is left to recalculate.
+        if self.written_off_on.is_some() && self.posting_behaviour.writes_off_amount_owed() {
+            return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
+        }
+        if self.dues_reduce_interest(on) {
+            amount = self.pay_amounts_due(amount, on, effect);
+        }
+        self.bill_deferred_period(on);
+        self.end_interest_deferral(on);
+        for (key, refund) in self.unearned_interest_by_row(on) {
+            if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
+                row.paid.interest -= refund;
+                row.paid_early.interest -= refund;
+                effect.parts.interest -= refund;
+                amount += refund;
+            }
+        }
+        let (current, interest) = self.settlement_interest(on);
+        for (row_index, row) in self.rows.iter_mut().enumerate() {
+            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance && Some(row_index) != current
+            {
+                row.drop_planned_fee();
+            }
+        }
+        let charges_to_date = self.contract.settlement_day != SettlementDay::BearsToNextDueDay;
+        // Loans under earlier behaviour versions continue to accrue fixed interest.
+        let is_fixed =
+            self.is_interest_fixed() && self.contract.behaviour.stops_fixed_interest_at_settlement();
+        if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
+            return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
+        }
+        for (row_index, row) in self.rows.iter_mut().enumerate() {
+            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
+                let unpaid = if Some(row_index) == current { interest } else { Money::ZERO };
+                row.due.interest = row.paid.interest + row.waived.interest + unpaid;
+            }
+        }
+        if !self.is_settled_early {
+            self.fix_settled_subsidy(on);
+        }
+        self.stop_interest_on_settled(on);
+        self.assign_subsidy_to_rows();
+        self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
+    }
+
+    /// Bills the current period's deferred interest, if a settlement charges the whole period.
+    fn bill_deferred_period(&mut self, on: Day) {
+        let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
+        let Some(index) = self.current_instalment_index(on).filter(|_| charges_full_period) else { return };
+        let interest = self.whole_period_interest(index);
+        if let Some(row) = self.rows.get_mut(index) {
+            row.due.interest = row.due.interest.max(interest);
+        }
+    }
+
+    /// Settles a loan whose advance payments cover the payoff amount after a change of terms, as they would have if
+    /// they had followed it. Returns the excess.
+    pub(super) fn settle_if_covered_by_advance(&mut self, effect: &mut Effect) -> Money {
+        let is_covered = self.event_behaviour.reallocates_advance_payments()
+            && !self.is_settled_early
+            && self.is_settled_by(Money::ZERO, effect.on);
+        if is_covered { self.settle_early(Money::ZERO, effect.on, effect) } else { Money::ZERO }
+    }
+
+    /// Treats a loan as settled early if advance payments have repaid it and a settlement would have saved nothing, as
+    /// at a rate of zero. A change of its terms would otherwise charge interest on the repaid instalments.
+    pub(super) fn settle_if_fully_repaid(&mut self, on: Day) {
+        let mut future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
+        let is_repaid = self.event_behaviour.keeps_settlement_final()
+            && self.contract.interest_on == InterestOn::Schedule
+            && !self.is_settled_early
+            && self.current_instalment_index(on).is_some()
+            && self.outstanding().principal.is_zero()
+            && (future.all(|row| row.due.interest.is_zero())
+                || (self.outstanding().total().is_zero() && self.unearned_interest_paid(on).is_zero()));
+        if is_repaid {
+            self.fix_settled_subsidy(on);
+            self.stop_interest_on_settled(on);
+        }
+    }
+
+    /// Stops interest on the early-settled principal from a date, so that only later draws accrue.
+    fn stop_interest_on_settled(&mut self, on: Day) {
+        self.switch_bullet_to_daily();
+        let is_fixed = self.is_interest_fixed();
+        let current = self.current_instalment_index(on);
+        let current_accrued =
+            current.filter(|_| !is_fixed).map_or(Money::ZERO, |index| self.instalment_interest_to(index, on));
+        for (row_index, row) in self.rows.iter_mut().enumerate() {
+            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
+                let row_accrued =
+                    if Some(row_index) == current { current_accrued } else { row.interest_settled };
+                row.interest_settled += row.due.interest - row_accrued;
+                if Some(row_index) != current && self.event_behaviour.keeps_settlement_final() {
+                    row.interest_carried = Money::ZERO;
+                }
+                if is_fixed {
+                    row.interest_planned = Money::ZERO;
+                    if self.event_behaviour.keeps_past_days_when_drawing() {
+                        // The amount due already includes carried interest, and that from before a draw.
+                        row.interest_settled = (row.due.interest - row.interest_carried).or_zero();
+                    }
+                }
+            }
+        }
+        let mut principal: Vec<(u32, Money)> =
+            self.rows.iter().map(|row| (row.key, row.principal_scheduled())).collect();
+        principal.sort_unstable_by_key(|(key, _)| *key);
+        self.settlements.push((on, principal));
+        self.settled_draws = self.draws.len();
+        self.is_settled_early = true;
+    }
+}
