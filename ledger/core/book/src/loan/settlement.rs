@@ -214,8 +214,7 @@ impl LoanLifecycle<'_> {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
-        self.bill_deferred_period(on);
-        self.end_interest_deferral(on);
+        self.end_deferral_at_settlement(on);
         for (key, refund) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
                 row.paid.interest -= refund;
@@ -252,13 +251,18 @@ impl LoanLifecycle<'_> {
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
 
-    /// Bills the current period's deferred interest, if a settlement charges the whole period.
-    fn bill_deferred_period(&mut self, on: Day) {
+    /// Ends the deferral of interest. If a settlement charges the whole period, the current instalment bills the
+    /// interest that the payoff amount includes, although ending the deferral rounds the deferred part separately.
+    fn end_deferral_at_settlement(&mut self, on: Day) {
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
-        let Some(index) = self.current_instalment_index(on).filter(|_| charges_full_period) else { return };
-        let interest = self.whole_period_interest(index);
-        if let Some(row) = self.rows.get_mut(index) {
-            row.due.interest = row.due.interest.max(interest);
+        let applies = charges_full_period && self.event_behaviour.honours_interest_grace();
+        let current = self.current_instalment_index(on).filter(|_| applies);
+        let quoted = current.map(|index| (index, self.whole_period_interest(index)));
+        self.end_interest_deferral(on);
+        if let Some((index, interest)) = quoted
+            && let Some(row) = self.rows.get_mut(index)
+        {
+            row.due.interest = interest.max(row.paid.interest);
         }
     }
 
