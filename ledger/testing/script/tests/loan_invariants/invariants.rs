@@ -331,13 +331,15 @@ fn month_length_effect(before: &LoanView, after: &LoanView) -> i128 {
     };
     let lengths = || [before, after].into_iter().filter_map(days_per_month);
     let (shortest, longest) = (lengths().fold(28, Ord::min), lengths().fold(31, Ord::max));
-    let accrued =
-        before.accrued.max(after.accrued) + before.paid.interest - interest_paid_on_due_rows(before);
+    let accrued = before.accrued.max(after.accrued) + interest_paid_on_open_periods(before, after);
     accrued.get() * (longest - shortest) / shortest
 }
 
-fn interest_paid_on_due_rows(view: &LoanView) -> Money {
-    view.rows.iter().filter(|row| row.due_on <= view.as_of).map(|row| row.paid.interest).sum()
+/// Returns the interest that was paid on future rows, including one that was due today and has been deferred.
+fn interest_paid_on_open_periods(before: &LoanView, after: &LoanView) -> Money {
+    let is_deferred = |key| after.rows.iter().any(|row| row.key == key && row.due_on > after.as_of);
+    let open = before.rows.iter().filter(|row| row.due_on > before.as_of || is_deferred(row.key));
+    open.map(|row| row.paid.interest).sum()
 }
 
 /// Every future instalment charges the current rate on the scheduled principal for its own days, whether or
