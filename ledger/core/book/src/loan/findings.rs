@@ -155,11 +155,10 @@ fn ledger_differences(
     }
     // Principal that was charged back can bear interest again.
     if state.is_settled_early && state.rows.iter().all(|row| row.credited.is_zero()) {
-        differences.push(difference(
-            "interest owed after settlement",
-            state.outstanding().interest,
-            Money::ZERO,
-        ));
+        let unpaid = state.outstanding().interest;
+        let allowed = state.settlements.last().map_or(Money::ZERO, |settlement| settlement.interest_unpaid);
+        let correct = unpaid.min(allowed).or_zero();
+        differences.push(difference("interest owed after settlement", unpaid, correct));
     }
     if let Some(income_max) = income_max(state, product, as_of) {
         let income = -(posted[Role::InterestIncome] + posted[Role::PenaltyIncome]);

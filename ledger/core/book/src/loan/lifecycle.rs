@@ -112,6 +112,16 @@ pub(super) struct ScheduleStart {
     pub(super) draws: usize,
 }
 
+/// An early settlement.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct EarlySettlement {
+    pub(super) on: Day,
+    /// The principal of each row that accrues no interest from then on, sorted by row key.
+    pub(super) principal: Vec<(u32, Money)>,
+    /// The billed interest that stayed unpaid, if the principal was repaid before it.
+    pub(super) interest_unpaid: Money,
+}
+
 /// The state of a loan as of a day.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanLifecycle<'a> {
@@ -152,9 +162,8 @@ pub struct LoanLifecycle<'a> {
     /// Whether the loan was settled early and in full, with interest up to that day. If so, it is never
     /// repriced again.
     pub(super) is_settled_early: bool,
-    /// Early settlements: the date, and for each row (by key, in row order) the principal that accrues no
-    /// interest from then on.
-    pub(super) settlements: Vec<(Day, Vec<(u32, Money)>)>,
+    /// The early settlements, in date order.
+    pub(super) settlements: Vec<EarlySettlement>,
     /// The number of draws before the last early settlement.
     pub(super) settled_draws: usize,
     /// The amounts that were paid when a draw last followed an early settlement, by row key.

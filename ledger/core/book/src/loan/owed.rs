@@ -7,7 +7,7 @@
 
 use super::contract::InterestOn;
 use super::conversion::from_schedule_money;
-use super::lifecycle::LoanLifecycle;
+use super::lifecycle::{EarlySettlement, LoanLifecycle};
 use super::money::Money;
 use super::row::Row;
 use fen_terms::Day;
@@ -53,7 +53,7 @@ impl LoanBalanceByDay {
             }
         }
         let rows = || order.iter().filter_map(|index| state.rows.get(*index));
-        let settlement_sums = |(on, principal): &(Day, Vec<(u32, Money)>)| {
+        let settlement_sums = |EarlySettlement { on, principal, .. }: &EarlySettlement| {
             (*on, FenwickTree::new(rows().map(|row| principal_settled_early(principal, row.key))))
         };
         let needs_settlements = as_of.is_none() || state.contract.interest_on == InterestOn::Schedule;

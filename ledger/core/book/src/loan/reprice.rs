@@ -277,7 +277,7 @@ impl LoanLifecycle<'_> {
         (self.movements.iter().map(|(day, _)| *day))
             .chain(self.rates.iter().map(|(day, _)| *day))
             .chain(self.rows.iter().map(|row| row.due_on))
-            .chain(self.settlements.iter().map(|(day, _)| *day))
+            .chain(self.settlements.iter().map(|settlement| settlement.on))
             .chain(as_of)
     }
 
@@ -294,9 +294,10 @@ impl LoanLifecycle<'_> {
             .filter(|draw| draw.on <= day)
             .map(|draw| from_schedule_money(draw.amount))
             .sum();
-        let settlement = self.settlements.iter().rfind(|(on, _)| *on <= day);
+        let settlement = self.settlements.iter().rfind(|settlement| settlement.on <= day);
         let settled = |key: u32| {
-            settlement.map_or(Money::ZERO, |(_, principal)| owed::principal_settled_early(principal, key))
+            settlement
+                .map_or(Money::ZERO, |settlement| owed::principal_settled_early(&settlement.principal, key))
         };
         let repaid = self.rows.iter().map(|row| match (row.due_on <= day, as_of) {
             (true, _) => row.principal_scheduled(),

@@ -439,7 +439,7 @@ impl LoanLifecycle<'_> {
         let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
         // The schedule would bill the interest on the settled amount a second time.
-        if self.settlements.iter().any(|(day, _)| *day >= start_date) {
+        if self.settlements.iter().any(|settlement| settlement.on >= start_date) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         let first_due_on = match &self.contract.terms.timing {

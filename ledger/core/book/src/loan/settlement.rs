@@ -5,7 +5,7 @@
 
 use super::allocation::{Age, InAdvance};
 use super::contract::{InterestOn, SettlementDay};
-use super::lifecycle::{Effect, LoanLifecycle};
+use super::lifecycle::{EarlySettlement, Effect, LoanLifecycle};
 use super::money::{Money, Parts};
 use super::row::{Row, RowKind};
 use fen_terms::Day;
@@ -246,7 +246,7 @@ impl LoanLifecycle<'_> {
         if !self.is_settled_early {
             self.fix_settled_subsidy(on);
         }
-        self.stop_interest_on_settled(on);
+        self.stop_interest_on_settled(on, Money::ZERO);
         self.assign_subsidy_to_rows();
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
@@ -288,12 +288,12 @@ impl LoanLifecycle<'_> {
                 || (self.outstanding().total().is_zero() && self.unearned_interest_paid(on).is_zero()));
         if is_repaid {
             self.fix_settled_subsidy(on);
-            self.stop_interest_on_settled(on);
+            self.stop_interest_on_settled(on, self.outstanding().interest);
         }
     }
 
     /// Stops interest on the early-settled principal from a date, so that only later draws accrue.
-    fn stop_interest_on_settled(&mut self, on: Day) {
+    fn stop_interest_on_settled(&mut self, on: Day, interest_unpaid: Money) {
         self.switch_bullet_to_daily();
         let is_fixed = self.is_interest_fixed();
         let current = self.current_instalment_index(on);
@@ -319,7 +319,7 @@ impl LoanLifecycle<'_> {
         let mut principal: Vec<(u32, Money)> =
             self.rows.iter().map(|row| (row.key, row.principal_scheduled())).collect();
         principal.sort_unstable_by_key(|(key, _)| *key);
-        self.settlements.push((on, principal));
+        self.settlements.push(EarlySettlement { on, principal, interest_unpaid });
         self.settled_draws = self.draws.len();
         self.is_settled_early = true;
     }
