@@ -56,9 +56,10 @@ pub(crate) fn settlement_saving(state: &Observation) -> Money {
     let terms = &contract.terms;
     let follows_schedule =
         contract.interest_on == InterestOn::Schedule && terms.interest != InterestMethod::Flat;
+    // A settlement that charges the whole period charges it as scheduled.
+    let can_save = follows_schedule && contract.settlement_day != SettlementDay::BearsToNextDueDay;
     let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
-    let Some((row, span)) = current.filter(|_| follows_schedule).and_then(|row| Some((row, row.span?)))
-    else {
+    let Some((row, span)) = current.filter(|_| can_save).and_then(|row| Some((row, row.span?))) else {
         return Money::ZERO;
     };
     let rates = rate_changes(state);
