@@ -139,6 +139,9 @@ rules! {
     /// A new term charges interest on all of a bullet loan's principal, including any that a restructuring
     /// took over from an earlier schedule.
     charges_new_term_on_all_principal since SIXTH;
+    /// A new rate charges flat interest on the principal on which a prepayment, a waiver, a new term or a new
+    /// schedule last fixed it, not on the amount lent.
+    keeps_flat_interest_base since SIXTH;
     /// The term cannot change after an early settlement, because the settled principal would be charged
     /// again. A further draw lifts this unless the interest is fixed.
     rejects_term_changes_after_settlement since SIXTH;

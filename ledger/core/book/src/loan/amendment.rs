@@ -95,15 +95,15 @@ impl LoanLifecycle<'_> {
     }
 
     fn record_period(&mut self, span: Span) {
-        let is_new = !self.changed_periods.iter().any(|known| has_same_dates(known, &span));
+        let is_new = !self.changed_periods.spans.iter().any(|known| has_same_dates(known, &span));
         if is_new && self.event_behaviour.prorates_rescheduled_periods() {
-            self.changed_periods.push(span);
+            self.changed_periods.spans.push(span);
         }
     }
 
     /// Returns a period as it is charged after the changes so far.
     pub(super) fn charged_period(&self, span: Span) -> Span {
-        self.changed_periods.iter().copied().find(|known| has_same_dates(known, &span)).unwrap_or(span)
+        self.changed_periods.spans.iter().copied().find(|known| has_same_dates(known, &span)).unwrap_or(span)
     }
 }
 

@@ -74,7 +74,7 @@ impl LoanLifecycle<'_> {
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
             self.recalculate_instalments(past, self.actual_balance_cutoff());
-        } else if !starts_schedule && !self.changed_periods.is_empty() && !self.is_interest_fixed() {
+        } else if !starts_schedule && !self.changed_periods.spans.is_empty() && !self.is_interest_fixed() {
             // The plan charges every listed period in full.
             self.recalculate_instalments(self.first_due_after(on), self.actual_balance_cutoff());
         }

@@ -28,6 +28,8 @@ impl LoanLifecycle<'_> {
         let principal =
             self.drawn() - self.non_instalment_principal() - before - settled.iter().copied().sum::<Money>();
         let Some(start) = indices.first().and_then(|index| self.rows.get(*index)) else { return Ok(()) };
+        self.changed_periods.principal = principal.or_zero();
+        self.changed_periods.draws = self.draws.len();
         if !principal.is_positive() {
             return Ok(());
         }
@@ -134,8 +136,7 @@ impl LoanLifecycle<'_> {
     /// Returns the principal of an instalment that an early settlement paid before the loan was drawn again.
     pub(super) fn principal_settled_before_draw(&self, row: &Row) -> Money {
         let is_excluded_from_levels = self.event_behaviour.keeps_settlement_final()
-            && self.contract.interest_on == InterestOn::Schedule
-            && !self.is_interest_fixed();
+            && (self.contract.interest_on == InterestOn::Schedule || self.is_interest_fixed());
         let settled = self.paid_by_settlement.get(&row.key).filter(|_| is_excluded_from_levels);
         settled.map_or(Money::ZERO, |paid| paid.principal.min(row.principal_scheduled_paid()))
     }

@@ -112,6 +112,17 @@ pub(super) struct ScheduleStart {
     pub(super) draws: usize,
 }
 
+/// How periods are charged after changes to the schedule.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(super) struct ChangedPeriods {
+    /// The periods before and after each rescheduling.
+    pub(super) spans: Vec<Span>,
+    /// The principal for which the instalments were last solved. Their flat interest is fixed on it.
+    pub(super) principal: Money,
+    /// The number of draws that `principal` includes, or zero if the instalments were never solved again.
+    pub(super) draws: usize,
+}
+
 /// An early settlement.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct EarlySettlement {
@@ -179,8 +190,8 @@ pub struct LoanLifecycle<'a> {
     /// With interest on the balance, the instalments due before this day are final. `None` until an event
     /// follows that rule.
     pub(super) billed_before: Option<Day>,
-    /// The periods before and after each rescheduling, as they are charged.
-    pub(super) changed_periods: Vec<Span>,
+    /// How the periods are charged after changes to the schedule.
+    pub(super) changed_periods: ChangedPeriods,
     /// The subsidies that later changes do not recalculate, by row key.
     pub(super) fixed_subsidies: BTreeMap<u32, Money>,
     /// Whether the subsidy follows the rate of each day instead of the latest rate.
@@ -272,7 +283,7 @@ impl<'a> LoanLifecycle<'a> {
             posting_behaviour: contract.behaviour,
             event_behaviour: contract.behaviour,
             billed_before: None,
-            changed_periods: Vec::new(),
+            changed_periods: ChangedPeriods::default(),
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
             set_aside_subsidy_fractions: BTreeMap::new(),

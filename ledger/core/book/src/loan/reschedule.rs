@@ -301,16 +301,23 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Recalculates flat interest for the instalments from index `first`: on the total amount lent, at the
-    /// new rate for each entire period. Their principal is unchanged.
+    /// Returns the principal that bears flat interest on a day: the amount lent or, once an event has fixed the
+    /// interest again, the principal that remained then and the later draws.
+    fn flat_principal_on(&self, day: Day) -> Money {
+        let settled = if self.event_behaviour.keeps_settlement_final() { self.settled_draws } else { 0 };
+        let first_draw = self.schedule_start().draws.max(settled);
+        let changed = &self.changed_periods;
+        let is_fixed_again = changed.draws > first_draw && self.event_behaviour.keeps_flat_interest_base();
+        let (remaining, first_draw) =
+            if is_fixed_again { (changed.principal, changed.draws) } else { (Money::ZERO, first_draw) };
+        let draws = self.draws.iter().skip(first_draw).filter(|draw| draw.on <= day);
+        remaining + draws.map(|draw| from_schedule_money(self.flat_base(draw.amount))).sum::<Money>()
+    }
+
+    /// Recalculates flat interest for the instalments from index `first`, at the new rate for each entire period.
+    /// Their principal is unchanged.
     fn recalculate_flat_interest(&mut self, first: usize) {
         let schedule_start = self.schedule_start();
-        let settled = if self.event_behaviour.keeps_settlement_final() { self.settled_draws } else { 0 };
-        let lent = |state: &Self, day: Day| -> Money {
-            let draws =
-                state.draws.iter().skip(schedule_start.draws.max(settled)).filter(|draw| draw.on <= day);
-            draws.map(|draw| from_schedule_money(state.flat_base(draw.amount))).sum()
-        };
         let first_accruing =
             schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
         let indices: Vec<usize> = self.instalment_row_indices().skip(first.max(first_accruing)).collect();
@@ -321,7 +328,7 @@ impl LoanLifecycle<'_> {
             let exact: BigRational = intervals
                 .map(|(from, to)| {
                     let factor = accrual::interest_factor(self.contract, self.terms.rate, span, from, to);
-                    super::rational::money_to_rational(lent(self, from)) * factor
+                    super::rational::money_to_rational(self.flat_principal_on(from)) * factor
                 })
                 .sum();
             let interest = accrual::round_interest(self.contract, &exact);
@@ -341,7 +348,7 @@ impl LoanLifecycle<'_> {
     ) -> Result<(), LoanStatus> {
         let is_flat =
             self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet;
-        if !is_flat || self.changed_periods.is_empty() {
+        if !is_flat || self.changed_periods.spans.is_empty() {
             return Ok(());
         }
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };

@@ -47,7 +47,7 @@ macro_rules! require {
 pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
-pub(crate) const INVARIANTS: [Invariant; 14] = [
+pub(crate) const INVARIANTS: [Invariant; 15] = [
     ("L1", views_agree_with_ledger),
     ("L1", settled_loan_stays_settled),
     ("L2", past_is_fixed),
@@ -55,6 +55,7 @@ pub(crate) const INVARIANTS: [Invariant; 14] = [
     ("L3", past_days_are_charged_once),
     ("L3", future_days_are_charged_once),
     ("L3", flat_draw_pays_for_its_days),
+    ("L3", flat_interest_follows_the_rate),
     ("L4", no_income_without_cause),
     ("L4", interest_income_is_not_negative),
     ("L5", only_repayment_cures),
@@ -411,6 +412,27 @@ fn flat_draw_pays_for_its_days(step: &Transition<'_>) -> Check {
     let added_max = interest(after, after.drawn - before.drawn, days + days / 30 + 12);
     let added = total(after) - total(before);
     require!(added <= added_max, "the draw added {added} of interest for {days} days");
+    Ok(())
+}
+
+/// A lower rate does not raise flat interest, and a higher one raises it at most in proportion.
+fn flat_interest_follows_the_rate(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    let is_current = step.after.loan.contract.behaviour >= Behaviour::SIXTH;
+    let sets_only_rate =
+        step.operation.is_some_and(|event| event.options.len() == 1 && event.option("rate").is_some());
+    if !step.is_flat() || !is_current || !sets_only_rate || !step.is_any_op_today(&["reschedule"]) {
+        return Ok(());
+    }
+    let future = |view: &LoanView| -> i128 {
+        view.rows.iter().filter(|row| row.due_on > view.as_of).map(|row| row.due.interest.get()).sum()
+    };
+    let [old, new] = [before, after].map(|view| interest(view, before.drawn, 360));
+    let rounding = ROUNDING_TOLERANCE * i128::try_from(before.rows.len()).unwrap();
+    // Months differ in length, and holidays move a due date without changing the interest of its period.
+    let was_max = future(before) + rounding + interest(before, before.drawn, 12);
+    let (was, is) = (future(before), future(after));
+    require!(is * old <= was_max * old.max(new), "the new rate changed flat interest from {was} to {is}");
     Ok(())
 }
 
