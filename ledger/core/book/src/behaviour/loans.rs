@@ -122,6 +122,9 @@ rules! {
     keeps_past_days_when_drawing since SIXTH;
     /// A backdated draw or rescheduling gets the subsidy that its plan needed then, even if later events need less.
     allows_subsidy_of_backdated_plan since SIXTH;
+    /// A draw, rescheduling or reversal is not rejected because an earlier event would be invalid with more subsidy
+    /// than the loan has.
+    checks_events_within_subsidy_cap since SIXTH;
     /// A prepayment that covers only part of the accrued interest keeps the subsidy on that part.
     subsidises_partly_prepaid_interest since SIXTH;
     /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one

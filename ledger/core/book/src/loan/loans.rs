@@ -432,11 +432,20 @@ impl Loans {
         let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else {
             return Ok(allowance);
         };
-        let mut unbounded = loan.contract.clone();
-        unbounded.subsidy_room = Money::from_minor(super::money::MONEY_MAX);
-        let subsidy_after = |events: &[Event]| {
-            let state = LoanLifecycle::fold_with_behaviours(&unbounded, events, &loan.event_behaviours, on)?;
+        let available = self.subsidy_available(loan, cap);
+        let subsidy_within = |subsidy_room: Money, events: &[Event]| {
+            let mut contract = loan.contract.clone();
+            contract.subsidy_room = subsidy_room;
+            let state = LoanLifecycle::fold_with_behaviours(&contract, events, &loan.event_behaviours, on)?;
             Ok::<Money, LoanStatus>(state.rows.iter().map(|row| row.subsidised).sum())
+        };
+        let subsidy_after = |events: &[Event]| {
+            let unbounded = subsidy_within(Money::from_minor(super::money::MONEY_MAX), events);
+            if !self.behaviour.checks_events_within_subsidy_cap() {
+                return unbounded;
+            }
+            // More subsidy can invalidate an earlier event, such as a waiver of the borrower's part of the interest.
+            Ok(unbounded.or_else(|_| subsidy_within(available, events)).unwrap_or(allowance))
         };
         let mut planned = subsidy_after(&loan.events)?;
         if self.behaviour.allows_subsidy_of_backdated_plan() {
@@ -446,7 +455,7 @@ impl Loans {
                 planned = planned.max(subsidy_after(&earlier)?);
             }
         }
-        Ok(planned.min(self.subsidy_available(loan, cap)).max(allowance))
+        Ok(planned.min(available).max(allowance))
     }
 
     /// Records a change in a loan's use of its borrower's subsidy cap.
