@@ -145,6 +145,9 @@ rules! {
     /// A new rate charges flat interest on the principal on which a prepayment, a waiver, a new term or a new
     /// schedule last fixed it, not on the amount lent.
     keeps_flat_interest_base since SIXTH;
+    /// Fixed interest ends when a prepayment, or a payment with interest on the balance, repays the last principal,
+    /// even if it is less than the settlement amount.
+    ends_fixed_interest_with_principal since SIXTH;
     /// The term cannot change after an early settlement, because the settled principal would be charged
     /// again. A further draw lifts this unless the interest is fixed.
     rejects_term_changes_after_settlement since SIXTH;

@@ -32,7 +32,22 @@ impl LoanLifecycle<'_> {
         if self.is_settled_by(amount, on) {
             self.settle_early(amount, on, effect)
         } else {
-            self.allocate_payment(amount, on, in_advance, effect)
+            self.pay_instalments(amount, on, in_advance, effect)
+        }
+    }
+
+    /// Allocates a payment that is below the payoff amount, and returns the remainder.
+    fn pay_instalments(
+        &mut self,
+        amount: Money,
+        on: Day,
+        in_advance: InAdvance,
+        effect: &mut Effect,
+    ) -> Money {
+        let rest = self.allocate_payment(amount, on, in_advance, effect);
+        match self.contract.interest_on {
+            InterestOn::Schedule => rest,
+            InterestOn::Balance => self.end_fixed_interest_if_repaid(rest, effect),
         }
     }
 
@@ -295,7 +310,7 @@ impl LoanLifecycle<'_> {
         match if is_final { Prepayment::KeepInstalments } else { self.contract.prepayment } {
             Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {
                 let in_advance = self.default_advance_allocation();
-                Ok(self.allocate_payment(amount, on, in_advance, effect))
+                Ok(self.pay_instalments(amount, on, in_advance, effect))
             }
             Prepayment::ShortenTerm | Prepayment::SmallerInstalments => {
                 let remaining = self.pay_amounts_due(amount, on, effect);
@@ -304,7 +319,8 @@ impl LoanLifecycle<'_> {
                 }
                 let advance = self.withdraw_advance_payments(on);
                 let rest = self.prepay_principal(remaining, on, effect)?;
-                Ok(rest + self.restore_advance_payments(&advance, effect))
+                let rest = rest + self.restore_advance_payments(&advance, effect);
+                Ok(self.end_fixed_interest_if_repaid(rest, effect))
             }
         }
     }

@@ -275,6 +275,29 @@ impl LoanLifecycle<'_> {
         if is_covered { self.settle_early(Money::ZERO, effect.on, effect) } else { Money::ZERO }
     }
 
+    /// Settles a loan with fixed interest once a payment below the payoff amount has repaid all principal. Later periods
+    /// would otherwise bill interest on nothing. The shortfall stays owed. Returns what is left of `rest`.
+    pub(super) fn end_fixed_interest_if_repaid(&mut self, rest: Money, effect: &mut Effect) -> Money {
+        let on = effect.on;
+        let bills_later = |row: &Row| {
+            row.kind == RowKind::Instalment && row.due_on > on && row.outstanding().interest.is_positive()
+        };
+        let is_repaid = self.event_behaviour.ends_fixed_interest_with_principal()
+            && self.is_interest_fixed()
+            && !self.is_settled_early
+            && self.outstanding().principal.is_zero()
+            && self.rows.iter().any(bills_later);
+        if !is_repaid {
+            return rest;
+        }
+        let rest = self.settle_early(rest, on, effect);
+        let interest_unpaid = self.outstanding().interest;
+        if let Some(settlement) = self.settlements.last_mut() {
+            settlement.interest_unpaid = interest_unpaid;
+        }
+        rest
+    }
+
     /// Treats a loan as settled early if advance payments have repaid it and a settlement would have saved nothing, as
     /// at a rate of zero. A change of its terms would otherwise charge interest on the repaid instalments.
     pub(super) fn settle_if_fully_repaid(&mut self, on: Day) {

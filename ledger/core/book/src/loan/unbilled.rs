@@ -230,6 +230,12 @@ impl LoanLifecycle<'_> {
             return UnbilledAccrual::default();
         }
         let mut unbilled = if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of) };
+        // A payment that ended fixed interest can have left part of the current period's unpaid.
+        let is_underpaid = self.settlements.last().is_some_and(|last| last.interest_unpaid.is_positive());
+        if self.is_settled_early && is_underpaid && !classify(self, product, as_of).is_non_accrual {
+            let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > as_of);
+            unbilled.recognised_early -= future.map(|row| row.outstanding().interest).sum::<Money>();
+        }
         // Arrears that are held in suspense are a receivable, not an accrual.
         for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > as_of) {
             let is_held = self.is_interest_held_in_suspense(row, &product.classes);
