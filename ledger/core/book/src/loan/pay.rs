@@ -320,6 +320,8 @@ impl LoanLifecycle<'_> {
                 let advance = self.withdraw_advance_payments(on);
                 let rest = self.prepay_principal(remaining, on, effect)?;
                 let rest = rest + self.restore_advance_payments(&advance, effect);
+                // The prepayment restarts the period, which lowers a payoff amount that charges all of it.
+                let rest = rest + self.settle_if_covered_by_advance(effect);
                 Ok(self.end_fixed_interest_if_repaid(rest, effect))
             }
         }

@@ -266,8 +266,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Settles a loan whose advance payments cover the payoff amount after a change of terms, as they would have if
-    /// they had followed it. Returns the excess.
+    /// Settles a loan whose advance payments cover the payoff amount after a change of terms or a prepayment, as they
+    /// would have if they had followed it. Returns the excess.
     pub(super) fn settle_if_covered_by_advance(&mut self, effect: &mut Effect) -> Money {
         let is_covered = self.event_behaviour.reallocates_advance_payments()
             && !self.is_settled_early
