@@ -53,7 +53,8 @@ impl LoanLifecycle<'_> {
             fees: Vec::new(),
             ..self.terms.clone()
         };
-        let planned = schedule(&terms).map_err(LoanStatus::Terms)?;
+        let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?;
+        self.prorate_flat_interest(&terms, principal, terms.disbursed_on, &mut planned.instalments)?;
         let is_equal = self.terms.amortisation == Amortisation::EqualInstalment;
         let is_solved = is_equal
             && !self.is_interest_fixed()

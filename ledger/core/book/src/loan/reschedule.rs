@@ -338,11 +338,23 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Corrects the flat interest that a plan charges on a further draw. The plan charges every listed period in full,
-    /// but a rescheduling can have made a period shorter or longer.
+    /// Corrects the flat interest that a plan of the current schedule charges on a further draw.
     pub(super) fn prorate_flat_interest_of_draw(
         &self,
         drawn: fen_terms::Money,
+        on: Day,
+        plan: &mut [Instalment],
+    ) -> Result<(), LoanStatus> {
+        let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
+        self.prorate_flat_interest(&terms, from_schedule_money(self.flat_base(drawn)), on, plan)
+    }
+
+    /// Corrects the flat interest that the plan for `terms` charges on an amount from a day. The plan charges every
+    /// listed period in full, but a rescheduling can have made a period shorter or longer.
+    pub(super) fn prorate_flat_interest(
+        &self,
+        terms: &Terms,
+        base: Money,
         on: Day,
         plan: &mut [Instalment],
     ) -> Result<(), LoanStatus> {
@@ -351,10 +363,9 @@ impl LoanLifecycle<'_> {
         if !is_flat || self.changed_periods.spans.is_empty() {
             return Ok(());
         }
-        let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
-        let listed = spans(&terms).map_err(LoanStatus::Terms)?.into_iter().enumerate();
+        let listed = spans(terms).map_err(LoanStatus::Terms)?.into_iter().enumerate();
         let accruing = listed.skip(usize::from(terms.grace.interest_free)).filter(|(_, span)| span.due > on);
-        let base = super::rational::money_to_rational(from_schedule_money(self.flat_base(drawn)));
+        let base = super::rational::money_to_rational(base);
         for (ordinal, span) in accruing {
             let [planned, charged] = [span, self.charged_period(span)].map(|span| {
                 let factor =
