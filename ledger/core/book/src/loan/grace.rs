@@ -94,7 +94,9 @@ impl LoanLifecycle<'_> {
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }
-            self.move_paid_interest_to_current(index);
+            if self.defers_interest(self.instalment_ordinal(index)) {
+                self.move_paid_interest_to_current(index);
+            }
         }
         let affected = usize::from(self.terms.grace.interest).saturating_add(1);
         let indices: Vec<usize> =
@@ -118,10 +120,8 @@ impl LoanLifecycle<'_> {
 
     /// With interest on the balance, an advance payment pays the interest so far on the first instalment that
     /// bills any. Moves those payments to the current instalment, which is about to bill that interest itself.
-    fn move_paid_interest_to_current(&mut self, current: usize) {
-        if self.contract.interest_on != InterestOn::Balance
-            || !self.defers_interest(self.instalment_ordinal(current))
-        {
+    pub(super) fn move_paid_interest_to_current(&mut self, current: usize) {
+        if self.contract.interest_on != InterestOn::Balance {
             return;
         }
         let mut paid = Money::ZERO;

@@ -237,6 +237,9 @@ impl LoanLifecycle<'_> {
         if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
             return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
         }
+        if let Some(current) = current.filter(|_| self.event_behaviour.keeps_settlement_final()) {
+            self.move_paid_interest_to_current(current);
+        }
         for (row_index, row) in self.rows.iter_mut().enumerate() {
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
                 let unpaid = if Some(row_index) == current { interest } else { Money::ZERO };
