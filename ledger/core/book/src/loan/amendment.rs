@@ -24,6 +24,7 @@ impl LoanLifecycle<'_> {
         self.settle_if_fully_repaid(on);
         let advance = self.withdraw_advance_payments(on);
         change(self)?;
+        self.keep_paid_deferred_interest(on);
         if !advance.paid_instalment_keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }

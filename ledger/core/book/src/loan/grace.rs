@@ -135,6 +135,22 @@ impl LoanLifecycle<'_> {
         }
     }
 
+    /// Raises the fixed interest of each deferring instalment to what an advance payment has billed on it, after a
+    /// change has lowered that interest. Like any other instalment, it keeps the interest that was paid.
+    pub(super) fn keep_paid_deferred_interest(&mut self, on: Day) {
+        if !self.is_interest_fixed() || self.contract.interest_on != InterestOn::Balance {
+            return;
+        }
+        let future = self.instalment_row_indices().skip(self.first_due_after(on));
+        let deferring: Vec<usize> = future.take_while(|index| self.is_deferring(*index)).collect();
+        for index in deferring {
+            let interest = self.whole_period_interest(index);
+            if let Some(row) = self.rows.get_mut(index) {
+                row.interest_planned += (row.paid.interest - interest).or_zero();
+            }
+        }
+    }
+
     /// Returns the index of the instalment that bills the deferred interest, unless it precedes instalment
     /// `first`.
     pub(super) fn billing_row(&self, first: usize) -> Option<usize> {

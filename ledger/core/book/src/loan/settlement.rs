@@ -193,7 +193,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns an instalment's interest up to its due date, including what it defers to a later one.
-    fn whole_period_interest(&self, index: usize) -> Money {
+    pub(super) fn whole_period_interest(&self, index: usize) -> Money {
         let Some(row) = self.rows.get(index) else { return Money::ZERO };
         if !self.is_deferring(index) {
             return row.due.interest;
