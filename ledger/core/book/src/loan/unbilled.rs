@@ -229,7 +229,9 @@ impl LoanLifecycle<'_> {
         if is_derecognised || (!is_settled && classify(self, product, as_of).is_non_accrual) {
             return UnbilledAccrual::default();
         }
-        let mut unbilled = if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of) };
+        let is_shared = !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest();
+        let mut unbilled =
+            if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of, is_shared) };
         // A payment that ended fixed interest can have left part of the current period's unpaid.
         let is_underpaid = self.settlements.last().is_some_and(|last| last.interest_unpaid.is_positive());
         if self.is_settled_early && is_underpaid && !classify(self, product, as_of).is_non_accrual {
@@ -250,7 +252,7 @@ impl LoanLifecycle<'_> {
                 unbilled.recognised_early -= row.outstanding().interest;
             }
         }
-        if !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest() {
+        if is_shared {
             let recognised = super::recognition::income_earned_until(self, as_of).interest;
             unbilled.retain_bank_share(recognised, &product.funders);
         }
@@ -263,7 +265,7 @@ impl LoanLifecycle<'_> {
         let mut accruals = ProductUnbilledInterest::default();
         accruals.replace_accrual(
             &UnbilledAccrual::default(),
-            &self.gross_unbilled(day).without_later_balances(day, self.event_behaviour),
+            &self.gross_unbilled(day, false).without_later_balances(day, self.event_behaviour),
         );
         accruals.accrued_as_of(day)
     }
@@ -280,8 +282,9 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns the balances that accrue in the current periods, for all parties combined.
-    fn gross_unbilled(&self, as_of: Day) -> UnbilledAccrual {
+    /// Returns the balances that accrue in the current periods, for all parties combined. If the accrual `is_shared`
+    /// with funders, each balance is rounded to the bank's share, so the fixed interest of ended periods is one amount.
+    fn gross_unbilled(&self, as_of: Day, is_shared: bool) -> UnbilledAccrual {
         let mut unbilled = UnbilledAccrual::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);
         let grace = self.grace_of_instalments();
@@ -293,8 +296,14 @@ impl LoanLifecycle<'_> {
             let first_accruing = schedule_start.saturating_add(usize::from(grace.interest_free));
             let accruing = instalments().take(current.saturating_add(1)).skip(first.max(first_accruing));
             for row in accruing {
-                self.add_accruing_balances(row, as_of, &mut unbilled);
-                if row.due_on <= as_of && self.posting_behaviour.honours_interest_grace() {
+                let has_ended = row.due_on <= as_of && self.posting_behaviour.honours_interest_grace();
+                let is_whole = row.span.is_some() && row.from == row.planned_from && row.from < row.due_on;
+                if has_ended && is_whole && is_shared && self.is_interest_fixed() {
+                    unbilled.recognised_early -= row.interest_planned;
+                } else {
+                    self.add_accruing_balances(row, as_of, &mut unbilled);
+                }
+                if has_ended {
                     unbilled.recognised_early += row.due.interest - row.interest_settled;
                 }
             }
