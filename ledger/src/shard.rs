@@ -327,6 +327,9 @@ impl Shard {
 
     /// Returns the full chunks to be sealed that were not returned before.
     pub fn take_full_chunks(&mut self) -> Vec<Arc<Chunk>> {
+        if self.book.behaviour().indexes_ascending_ids_as_ranges() {
+            self.journal.enable_id_ranges();
+        }
         let next = self.next_to_seal;
         let full: Vec<Arc<Chunk>> =
             self.book.tail().full_chunks().filter(|chunk| chunk.number >= next).cloned().collect();

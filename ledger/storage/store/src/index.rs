@@ -4,7 +4,8 @@
 //! A *run* is an immutable, sorted file of entries (40-bit key fingerprint, record number) for a contiguous
 //! range of segments. Every sealed segment gets its own run, and eight adjacent runs of equal size are merged
 //! into one, so a journal of `n` segments has about `7 log8 n` runs. The index only yields candidates. Each
-//! is compared with the record itself, so results are exact despite fingerprint collisions.
+//! is compared with the record itself, so results are exact despite fingerprint collisions. Blocks whose ids
+//! ascend need no entries: a run lists them as ranges (`index/ranges.rs`).
 //!
 //! Two mechanisms avoid disk reads: the ranges of each run's ids, which rule out time-ordered ids with a few
 //! comparisons, and a lazily loaded filter of 12 bits per key that costs one cache line per probe. Eight runs
@@ -20,14 +21,18 @@
 mod filter;
 mod key;
 mod merge;
+mod ranges;
 mod run;
+mod segment_entries;
 mod spans;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use key::{IndexKey, KeyKind};
 pub(crate) use merge::{merge, next_merge_group, share_filter};
-pub(crate) use run::{JournalIndexRun, SegmentEntries, parse_run_name, run_name};
+pub(crate) use ranges::{IdRange, RangeFilter, RangeFilters};
+pub(crate) use run::{JournalIndexRun, parse_run_name, run_name};
+pub(crate) use segment_entries::SegmentEntries;
 
 use crate::segment::JournalError;
 use fen_book::{RecordNumber, TransferId};
@@ -49,6 +54,25 @@ pub(crate) fn for_each_candidate(
     on_candidate: impl FnMut(usize, RecordNumber),
 ) -> Result<(), JournalError> {
     candidates_within(FILTER_BYTES_MAX, runs, kind, ids, below, on_candidate)
+}
+
+/// Returns the ranges of ascending ids that may contain one of `ids`, each with that id's index, grouped by range.
+pub(crate) fn candidate_ranges<'a>(
+    runs: &'a [Arc<JournalIndexRun>],
+    ids: &[TransferId],
+    below: RecordNumber,
+) -> Vec<(&'a IdRange, usize)> {
+    let Some((lowest, highest)) = ids.iter().min().zip(ids.iter().max()) else { return Vec::new() };
+    let mut candidates = Vec::new();
+    for ranges in runs.iter().map(|run| run.id_ranges()) {
+        if ranges.overlapping(*lowest, *highest).is_some() {
+            let found = ids.iter().map(|id| ranges.overlapping(*id, *id)).enumerate();
+            candidates.extend(found.filter_map(|(index, range)| Some((range?, index))));
+        }
+    }
+    candidates.retain(|(range, _)| range.first_record_number() < below);
+    candidates.sort_unstable_by_key(|(range, index)| (range.first_record_number(), *index));
+    candidates
 }
 
 fn candidates_within(

@@ -21,6 +21,7 @@ mod archive;
 mod balance;
 mod entries;
 mod files;
+mod find;
 mod query;
 mod roots;
 mod sums;
@@ -34,20 +35,18 @@ pub use query::{QueryTransfers, SealedRecords};
 pub use sums::PastBalances;
 
 use crate::disk::Disk;
-use crate::index::{
-    JournalIndexRun, KeyKind, SegmentEntries, for_each_candidate, merge, next_merge_group, share_filter,
-};
+use crate::index::{JournalIndexRun, RangeFilters, SegmentEntries, merge, next_merge_group, share_filter};
 use crate::segment::{
-    BLOCK_RECORDS, Segment, SegmentHash, SegmentReader, ZoneMap, encode_and_visit, first_record,
-    u32_to_usize, usize_to_u32,
+    BLOCK_RECORDS, Segment, SegmentHash, ZoneMap, encode_and_visit, first_record, u32_to_usize, usize_to_u32,
 };
 use fen_book::{
     AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
-    Transfer, TransferId,
+    Transfer,
 };
 use files::{JournalFiles, OpenSegments};
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 pub use files::OPEN_SEGMENTS_MAX;
@@ -91,6 +90,8 @@ pub struct Journal {
     roots: Mutex<roots::SegmentRootCache>,
     /// Index corruption that was repaired and has not been reported yet.
     repaired: Mutex<Vec<JournalError>>,
+    uses_id_ranges: AtomicBool,
+    range_filters: Mutex<RangeFilters>,
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -118,6 +119,8 @@ impl Journal {
             merging: Mutex::default(),
             roots: Mutex::default(),
             repaired: Mutex::default(),
+            uses_id_ranges: AtomicBool::new(false),
+            range_filters: Mutex::default(),
         };
         let mut sealed = SealedSnapshot {
             segments: listing.load_segment_metas(&journal.files),
@@ -225,19 +228,25 @@ impl Journal {
         self.segment_in_snapshot(&self.sealed_snapshot(), number)
     }
 
+    /// Lets the index of later segments list ascending ids as ranges, which is much cheaper. Releases up to 0.3.0
+    /// cannot open such a journal.
+    pub fn enable_id_ranges(&self) {
+        self.uses_id_ranges.store(true, Ordering::Relaxed);
+    }
+
     /// Seals the next chunk, and returns once it is durable, indexed and visible. `account_ids` lists the
     /// accounts in `chunk.touches`. Sealing a chunk again is idempotent, except that it restores a lost
     /// segment.
     pub fn seal(&self, chunk: &Chunk, account_ids: &[AccountId]) -> Result<SegmentHash, JournalError> {
-        let mut entries = SegmentEntries::for_segment(chunk.number);
-        let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
-            for (position, record) in (first..).zip(records) {
-                entries.add_record_keys(position, record.id, record.ended_id());
-            }
-        });
-        let hash = SegmentHash::compute(&bytes);
+        // The lock also keeps the ranges of all runs disjoint, because only sealing adds ranges.
         let sealing = lock_ignoring_poison(&self.sealing);
         let view = self.sealed_snapshot();
+        let other_runs = self.uses_id_ranges.load(Ordering::Relaxed).then_some(&view.runs[..]);
+        let mut entries = SegmentEntries::for_segment(chunk.number);
+        let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
+            entries.add_block(first, records, other_runs);
+        });
+        let hash = SegmentHash::compute(&bytes);
         match view.segments.get(u32_to_usize(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
             Some(Ok(_)) => {
@@ -430,96 +439,6 @@ impl Journal {
         let segment = u32::try_from(segment)
             .map_err(|_| JournalError::NotSealed { number, end: self.first_unsealed_record() })?;
         self.segment(segment)?.read_record(position)
-    }
-
-    /// Returns the transfer with this id, or its burned id marker. Use `record.is_transfer()` to distinguish
-    /// them.
-    pub fn find_transfer(&self, id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
-        Ok(self.find_transfers(&[id])?.pop().map(|(_, found)| found))
-    }
-
-    /// Looks up sealed records by id. Returns each hit with its index in `ids`, in ascending order. One call
-    /// per batch is much cheaper than one per id.
-    pub fn find_transfers(&self, ids: &[TransferId]) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find_transfers_before(RecordNumber::MAX, ids)
-    }
-
-    /// Like [`Journal::find_transfers`], limited to records before `below`. During log replay the journal is
-    /// ahead of the book, and records that the book has not reached need not be read.
-    pub fn find_transfers_before(
-        &self,
-        below: RecordNumber,
-        ids: &[TransferId],
-    ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find_by_key(KeyKind::Id, ids, below)
-    }
-
-    /// Returns the post, void or expiry that resolved a pending transfer.
-    pub fn find_resolution(&self, pending_id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
-        Ok(self.find_resolutions(&[pending_id])?.pop().map(|(_, found)| found))
-    }
-
-    /// Finds the records that resolved these pending transfers. The result has the same form as that of
-    /// [`Journal::find_transfers`].
-    pub fn find_resolutions(
-        &self,
-        pending_ids: &[TransferId],
-    ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.resolutions_before(RecordNumber::MAX, pending_ids)
-    }
-
-    /// Like [`Journal::find_resolutions`], limited to records before `below`.
-    pub fn resolutions_before(
-        &self,
-        below: RecordNumber,
-        pending_ids: &[TransferId],
-    ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find_by_key(KeyKind::PendingId, pending_ids, below)
-    }
-
-    fn find_by_key(
-        &self,
-        kind: KeyKind,
-        ids: &[TransferId],
-        below: RecordNumber,
-    ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        let mut view = self.sealed_snapshot();
-        let mut hits: Vec<(RecordNumber, usize)> = Vec::new();
-        let result =
-            for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)));
-        if let Err(error) = result {
-            if !error.is_corruption() || self.repair_index()? == 0 {
-                return Err(error);
-            }
-            view = self.sealed_snapshot();
-            hits.clear();
-            for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)))?;
-        }
-        // Sort by record number, so that adjacent records share one block read.
-        hits.sort_unstable();
-        let mut found = Vec::with_capacity(hits.len());
-        let mut reader: Option<SegmentReader> = None;
-        for (number, index) in hits {
-            let (segment, position) = locate_record(number);
-            let segment = u32::try_from(segment).unwrap_or(u32::MAX);
-            if reader.as_ref().is_none_or(|reader| reader.segment().number() != segment) {
-                reader = None;
-            }
-            let reader = match &mut reader {
-                Some(reader) => reader,
-                None => reader.insert(SegmentReader::new(self.segment_in_snapshot(&view, segment)?)),
-            };
-            let record = match kind {
-                KeyKind::Id => reader.record_with_id(position, ids[index])?,
-                KeyKind::PendingId => reader.record_with_pending_id(position, ids[index])?,
-            };
-            found.extend(record.map(|record| (index, FoundRecord { number, record })));
-        }
-        found.sort_unstable_by_key(|(index, found)| (*index, found.number));
-        match &view.unindexed {
-            Some(error) if found.len() < ids.len() => Err(error.clone()),
-            Some(_) | None => Ok(found),
-        }
     }
 
     /// Returns an account's sealed transfers, in the filter's order and up to its limit. `newest_chunk` is

@@ -79,6 +79,10 @@ rules! {
 
     /// Closed loans and old decisions leave memory. Checkpoints list them, and a digest hashes large tables by page.
     retires_closed_loans since SIXTH;
+    /// The journal's id index lists ascending ids as ranges, which earlier releases cannot read.
+    indexes_ascending_ids_as_ranges since SIXTH;
+    /// A shard's log entries omit the bytes that all records of a command share.
+    compresses_log_entries since SIXTH;
 
     /// Changes to customer records are ordered by the log of the customer's shard.
     logs_customer_records since SIXTH;

@@ -4,30 +4,31 @@
 //! header      magic, format, first segment                            16 bytes
 //! blocks      256 entries each: fingerprints, record numbers counted from the run's first
 //! filter      the filter's lines
-//! directory   segments, entries, spans of ids, ends and first fingerprints of the blocks, spans by class
+//! directory   segments, entries, spans of ids, ends and first fingerprints of the blocks, spans by class,
+//!             ranges of ascending ids
 //! trailer     the directory's offset, first segment, reader's format, magic    40 bytes
 //! ```
 //!
 //! As in a segment, every section has a crc32c over its position and bytes.
 
 use super::filter::{LINE_BYTES, RunBloomFilter};
-use super::key::{FINGERPRINT_BITS, IndexKey, KeyKind};
+use super::key::{IndexKey, KeyKind};
+use super::ranges::IdRanges;
 use super::spans::{IdSpans, IdSpansByRole};
 use crate::disk::File;
-use crate::hash_sort::sort_hashes;
 use crate::segment::{
     ByteCursor, FileSection, JournalError, MalformedError, SectionColumns, SectionReadContext,
     encode_columns, first_record, put_varint, seal, u32_to_usize, usize_to_u32,
 };
-use fen_book::{CHUNK_RECORDS, RecordNumber, TransferId};
+use fen_book::{CHUNK_RECORDS, RecordNumber};
 use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The format version that this release writes in the header, and the newest that it reads.
-const FORMAT_VERSION: u32 = 2;
-/// The oldest format whose readers understand these files. It is in the trailer, where readers check it. Format 2
-/// only appends the spans by class to the directory, so a node can still be rolled back.
+const FORMAT_VERSION: u32 = 3;
+/// The oldest format whose readers understand a run without ranges. It is in the trailer, where readers check it. Format 2
+/// only appends the spans by class to the directory, so a node can still be rolled back. Ranges need format 3.
 const READER_FORMAT_MIN: u32 = 1;
 const MAGIC: [u8; 8] = *b"FEN-RUNS";
 const HEADER_BYTES: u64 = 16;
@@ -58,6 +59,7 @@ pub(crate) struct RunMetadata {
     pub(crate) segments: RangeInclusive<u32>,
     pub(crate) entries: u64,
     pub(crate) spans: IdSpansByRole,
+    pub(crate) ranges: IdRanges,
 }
 
 impl RunMetadata {
@@ -65,7 +67,8 @@ impl RunMetadata {
     pub(crate) fn for_merged_runs(runs: &[Arc<JournalIndexRun>]) -> Option<Self> {
         let (first, last) = (runs.first()?, runs.last()?);
         let segments = *first.segment_range().start()..=*last.segment_range().end();
-        let mut metadata = Self { segments, entries: 0, spans: IdSpansByRole::default() };
+        let ranges = IdRanges::merged(runs.iter().map(|run| run.id_ranges()));
+        let mut metadata = Self { segments, entries: 0, spans: IdSpansByRole::default(), ranges };
         for run in runs {
             metadata.entries += run.metadata.entries;
             metadata.spans.merge_from(&run.metadata.spans);
@@ -167,13 +170,15 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
         self.metadata.spans.encode_classes(&mut self.buffer);
+        self.metadata.ranges.encode(&mut self.buffer);
         seal(FileSection::Directory, first, 0, &mut self.buffer);
         let length = u64::from(usize_to_u32(self.buffer.len()));
         let begin = self.buffer.len();
         self.buffer.extend_from_slice(&start.to_le_bytes());
         self.buffer.extend_from_slice(&length.to_le_bytes());
         self.buffer.extend_from_slice(&first.to_le_bytes());
-        self.buffer.extend_from_slice(&READER_FORMAT_MIN.to_le_bytes());
+        let reader_format = if self.metadata.ranges.is_empty() { READER_FORMAT_MIN } else { FORMAT_VERSION };
+        self.buffer.extend_from_slice(&reader_format.to_le_bytes());
         let checksum = crc32c::crc32c(&self.buffer[begin..]);
         self.buffer.extend_from_slice(&checksum.to_le_bytes());
         self.buffer.extend_from_slice(&[0; 4]);
@@ -181,53 +186,6 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         self.flush()
     }
 }
-
-/// Collects the entries of one segment's records to build its run.
-pub(crate) struct SegmentEntries {
-    segment: u32,
-    entries: Vec<u64>,
-    spans: IdSpansByRole,
-}
-
-impl SegmentEntries {
-    pub(crate) fn for_segment(segment: u32) -> Self {
-        Self { segment, entries: Vec::with_capacity(CHUNK_RECORDS), spans: IdSpansByRole::default() }
-    }
-
-    /// Adds the keys of the record at a position.
-    #[inline]
-    pub(crate) fn add_record_keys(&mut self, position: u32, id: TransferId, pending_id: TransferId) {
-        for (kind, id) in [(KeyKind::Id, id), (KeyKind::PendingId, pending_id)] {
-            if !id.is_zero() {
-                self.spans.add(kind, id);
-                self.entries
-                    .push(IndexKey::new(kind, id).fingerprint() << POSITION_BITS | u64::from(position));
-            }
-        }
-    }
-
-    /// Encodes the run.
-    pub(crate) fn encode(mut self) -> Vec<u8> {
-        sort_hashes(&mut self.entries);
-        let entries = u64::from(usize_to_u32(self.entries.len()));
-        let metadata = RunMetadata { segments: self.segment..=self.segment, entries, spans: self.spans };
-        let mut bytes = Vec::with_capacity(size_of_val(&*self.entries));
-        let mut writer = RunWriter::new(metadata, |chunk: &[u8]| {
-            bytes.extend_from_slice(chunk);
-            Ok::<(), std::convert::Infallible>(())
-        });
-        for entry in self.entries {
-            let Ok(()) = writer.add_entry((entry >> POSITION_BITS, entry & ((1 << POSITION_BITS) - 1)));
-        }
-        let Ok(()) = writer.finish();
-        bytes
-    }
-}
-
-/// The number of bits below the fingerprint in a collected entry.
-const POSITION_BITS: u32 = u64::BITS - FINGERPRINT_BITS;
-
-const _: () = assert!(CHUNK_RECORDS <= 1 << POSITION_BITS, "a position in a chunk fits below a fingerprint");
 
 /// An open run. Its directory is in memory, its filter is loaded on demand, and its entries stay on disk.
 pub(crate) struct JournalIndexRun {
@@ -307,6 +265,10 @@ impl JournalIndexRun {
     /// Returns the number of entries.
     pub(crate) fn entry_count(&self) -> u64 {
         self.metadata.entries
+    }
+
+    pub(crate) fn id_ranges(&self) -> &IdRanges {
+        &self.metadata.ranges
     }
 
     pub(crate) fn block_count(&self) -> u32 {
@@ -497,7 +459,8 @@ fn parse_directory(
         first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
     let spans = if cursor.is_at_end() { overall } else { IdSpansByRole::decode_classes(cursor)? };
-    Ok((RunMetadata { segments: first..=last, entries, spans }, block_ends, first_fingerprints))
+    let ranges = IdRanges::decode(cursor, &(first..=last))?;
+    Ok((RunMetadata { segments: first..=last, entries, spans, ranges }, block_ends, first_fingerprints))
 }
 
 /// Reads the trailer and returns the directory's byte range and the first segment.

@@ -91,6 +91,13 @@ impl IdSpansByRole {
         self.0[role_index(kind)].add(id);
     }
 
+    /// Adds all record ids from `min` to `max`.
+    pub(crate) fn add_ids_between(&mut self, min: TransferId, max: TransferId) {
+        IdSpans::covering_ranges(Some(ValueSpan { min, max }))
+            .bounds()
+            .for_each(|id| self.add(KeyKind::Id, id));
+    }
+
     pub(crate) fn merge_from(&mut self, other: &Self) {
         for (spans, other) in self.0.iter_mut().zip(&other.0) {
             other.bounds().for_each(|id| spans.add(id));

@@ -2,12 +2,13 @@
 //! injects disk faults.
 
 mod crash;
+mod id_ranges;
 
 use super::*;
 use crate::disk::MemoryDisk;
 use crate::segment::encode;
 use crate::segment::testing::{TestChunkGenerator, TransferIdOrder};
-use fen_book::{Account, Amount, Balances, NO_SLOT, Timestamp, TransferFlags};
+use fen_book::{Account, Amount, Balances, NO_SLOT, Timestamp, TransferFlags, TransferId};
 
 /// A test fixture: a journal and the chunks that were sealed into it.
 struct JournalFixture {
