@@ -6,12 +6,17 @@
 //!
 //! ```text
 //! entry batch:  version u16, commands u16, 4 zeros, log time u64 (see `log_time.rs`), then for each command:
-//! command: kind u16, 2 zeros, body length u32, 8 zeros, body, zeros up to a multiple of 16
+//! command: kind u16, 2 zeros, body length u32, original length u32, 4 zeros, body, zeros up to a multiple of 16
 //! responses: for each command, length u32 and its bytes
 //! ```
 //!
+//! The original length is zero unless the body is compressed (`entry_batch/compression.rs`), which requires behaviour
+//! version 6. The size limit applies to the uncompressed entry.
+//!
 //! A standby site appends replicated entries unchanged except for the version number and the 4 zeros, which
 //! then hold the low bytes of the entry's index in the primary's log. See `shard/machine/followed.rs`.
+
+mod compression;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_book::command::kind::PULSE;
@@ -46,21 +51,30 @@ fn padded_len(bytes: usize) -> usize {
 pub struct EntryBatchPacker {
     bytes: BytesMut,
     commands: u16,
+    /// The entry's size without compression.
+    original_bytes: usize,
+    compresses: bool,
 }
 
 impl Default for EntryBatchPacker {
     fn default() -> Self {
         let mut bytes = BytesMut::with_capacity(4_096);
         bytes.put_bytes(0, HEADER_BYTES);
-        Self { bytes, commands: 0 }
+        Self { bytes, commands: 0, original_bytes: HEADER_BYTES, compresses: false }
     }
 }
 
 impl EntryBatchPacker {
+    /// Sets whether large commands are compressed.
+    #[must_use]
+    pub fn with_compression(self, compresses: bool) -> Self {
+        Self { compresses, ..self }
+    }
+
     /// Returns whether a command with a body of this size still fits.
     pub fn has_capacity_for(&self, body_bytes: usize) -> bool {
         usize::from(self.commands) < COMMANDS_PER_ENTRY_MAX
-            && self.bytes.len() + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
+            && self.original_bytes + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
     /// Returns whether such a command still fits together with `others` commands that have no body.
@@ -75,13 +89,20 @@ impl EntryBatchPacker {
             self.has_capacity_for(command.body.len()),
             "command exceeds the size limit of the entry batch"
         );
-        let length = u32::try_from(command.body.len()).expect("an entry batch is shorter than 4 GiB");
+        let encode =
+            |bytes: usize| u32::try_from(bytes).expect("an entry batch is shorter than 4 GiB").to_le_bytes();
+        let start = self.bytes.len();
         self.bytes.put_u16_le(command.kind);
-        self.bytes.put_u16_le(0);
-        self.bytes.put_u32_le(length);
-        self.bytes.put_u64_le(0);
-        self.bytes.put_slice(&command.body);
-        self.bytes.put_bytes(0, padded_len(command.body.len()) - command.body.len());
+        self.bytes.put_bytes(0, HEADER_BYTES - 2);
+        if self.compresses && compression::append_compressed(&command.body, &mut self.bytes) {
+            self.bytes[start + 8..start + 12].copy_from_slice(&encode(command.body.len()));
+        } else {
+            self.bytes.put_slice(&command.body);
+        }
+        let length = self.bytes.len() - start - HEADER_BYTES;
+        self.bytes[start + 4..start + 8].copy_from_slice(&encode(length));
+        self.bytes.put_bytes(0, padded_len(length) - length);
+        self.original_bytes += HEADER_BYTES + padded_len(command.body.len());
         self.commands += 1;
     }
 
@@ -152,7 +173,30 @@ pub fn is_idle(entry_batch: &[u8]) -> bool {
 }
 
 /// Decodes the commands of an entry batch. The error describes why the bytes are invalid.
-pub fn unpack_entry_batch(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
+pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
+    let mut bytes_left = ENTRY_BATCH_BYTES_MAX;
+    let decompress = |StoredCommand { kind, body, original_bytes }| {
+        if original_bytes == 0 {
+            return Ok(PackedCommand { kind, body });
+        }
+        bytes_left = bytes_left.checked_sub(original_bytes).ok_or("entry batch exceeds its size limit")?;
+        let body = compression::decompress(&body, original_bytes);
+        Ok(PackedCommand { kind, body: body.ok_or("entry batch has a corrupt compressed command")?.into() })
+    };
+    stored_commands(entry_batch)?.into_iter().map(decompress).collect()
+}
+
+/// A command as it is in the log.
+pub(crate) struct StoredCommand {
+    pub(crate) kind: u16,
+    /// The body, which may be compressed. Its first record never is.
+    pub(crate) body: Bytes,
+    /// The uncompressed size, or zero if the body is not compressed.
+    original_bytes: usize,
+}
+
+/// Like [`unpack_entry_batch`], without decompressing anything.
+pub(crate) fn stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, String> {
     if entry_batch.len() < HEADER_BYTES {
         return Err("entry batch has no header".to_owned());
     }
@@ -171,13 +215,14 @@ pub fn unpack_entry_batch(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, 
         let kind = entry_batch.get_u16_le();
         entry_batch.advance(2);
         let length = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
-        entry_batch.advance(8);
+        let original_bytes = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
+        entry_batch.advance(4);
         let padded_length = length
             .checked_next_multiple_of(HEADER_BYTES)
             .filter(|padded_length| *padded_length <= entry_batch.len());
         let padded_length = padded_length.ok_or("entry batch is truncated in a command body")?;
         let body = entry_batch.split_to(padded_length).slice(..length);
-        commands.push(PackedCommand { kind, body });
+        commands.push(StoredCommand { kind, body, original_bytes });
     }
     if entry_batch.is_empty() {
         Ok(commands)
@@ -267,6 +312,24 @@ mod tests {
             (entry_batch_origin(&replication_end_entry()), entry_batch_origin(&[])),
             (EntryBatchOrigin::Ends, EntryBatchOrigin::Own)
         );
+    }
+
+    #[test]
+    fn compressed_commands_keep_their_content_and_count_with_their_original_size() {
+        let command = |bytes: usize| PackedCommand { kind: 7, body: Bytes::from(vec![9; bytes]) };
+        let commands = [command(3), command(BODY_BYTES_MAX - 4_096), command(128)];
+        let mut packer = EntryBatchPacker::default().with_compression(true);
+        for command in &commands {
+            packer.add_command(command);
+        }
+        assert!(!packer.has_capacity_for(4_096));
+        let entry_batch = packer.finish();
+        assert!(entry_batch.len() < 1_024);
+        assert_eq!(unpack_entry_batch(to_standby_entry(Some(&entry_batch), 3)).unwrap(), commands);
+        // Identical records compress to the same bytes, however many there are.
+        let mut oversized = BytesMut::from(&entry_batch[..]);
+        oversized[3 * HEADER_BYTES + 11] = 1;
+        assert!(unpack_entry_batch(oversized.freeze()).is_err());
     }
 
     #[test]

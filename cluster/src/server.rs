@@ -542,7 +542,8 @@ impl ShardStarter {
             .with_log_time(log_time);
         let failures = self.router.failures().for_shard(shard.group);
         let machine = machine.with_failures(failures.clone());
-        let (next_expiry, tracker) = (machine.next_expiry(), machine.shared_cross_shard_outcomes());
+        let published = (machine.next_expiry(), machine.allows_compression());
+        let tracker = machine.shared_cross_shard_outcomes();
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
         self.groups.add(group.clone());
         let rank = shard.founders.iter().position(|founder| *founder == self.config.node);
@@ -558,7 +559,7 @@ impl ShardStarter {
         let lookup = self.environment.indexes.as_ref().map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
         let files = (self.log_writer.disk_space().clone(), lookup);
-        let proposer = Proposer::start(group, next_expiry, tracker.clone(), node_environment, files)
+        let proposer = Proposer::start(group, published, tracker.clone(), node_environment, files)
             .with_failures(failures);
         self.router.start_serving_shard(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));

@@ -54,7 +54,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::watch;
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -104,6 +104,10 @@ pub struct ShardMachine {
     /// The reads scheduled to run after the last entry up to a log time.
     cut_reads: Vec<(u64, MachineRead)>,
     aligned: AlignedBuffer,
+    /// Counts towards the next checkpoint, because a restart replays the uncompressed commands.
+    bytes_saved_by_compression: u64,
+    /// Whether the applied behaviour version allows compressed entries. The proposer reads it.
+    allows_compression: Arc<AtomicBool>,
     /// The expiry time of the next pending transfer. The proposer reads it to advance time.
     next_expiry: Arc<AtomicU64>,
     witness: Option<Arc<dyn ApplyObserver>>,
@@ -187,6 +191,8 @@ impl ShardMachine {
             clearing,
             backup_request: None,
             aligned,
+            bytes_saved_by_compression: 0,
+            allows_compression: Arc::default(),
             next_expiry,
             witness: None,
             repairer: None,
@@ -197,7 +203,7 @@ impl ShardMachine {
             followed,
             copied_at,
         };
-        machine.publish_expiry_and_transfers();
+        machine.publish_to_proposer();
         Ok(machine)
     }
 
@@ -242,6 +248,11 @@ impl ShardMachine {
         self.next_expiry.clone()
     }
 
+    /// Returns a live view of whether log entries may be compressed.
+    pub fn allows_compression(&self) -> Arc<AtomicBool> {
+        self.allows_compression.clone()
+    }
+
     /// Returns the tracker of pending cross-shard steps and their outcomes.
     pub fn shared_cross_shard_outcomes(&self) -> Arc<CrossShardTracker> {
         self.tracker.clone()
@@ -264,10 +275,12 @@ impl ShardMachine {
         result
     }
 
-    fn publish_expiry_and_transfers(&self) {
+    fn publish_to_proposer(&self) {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.next_expiry.store(next.unwrap_or(u64::MAX), Ordering::Relaxed);
+        let allows_compression = self.shard().book().behaviour().compresses_log_entries();
+        self.allows_compression.store(allows_compression, Ordering::Relaxed);
         self.tracker.publish_table_state(self.books.cross_shard_transfers());
     }
 
@@ -531,6 +544,8 @@ impl StateMachine for ShardMachine {
             return Ok(response);
         }
         let commands = entry_batch::unpack_entry_batch(entry_batch.body.clone()).map_err(io::Error::other)?;
+        let original_bytes: usize = commands.iter().map(|command| command.body.len()).sum();
+        self.bytes_saved_by_compression += original_bytes.saturating_sub(entry_batch.body.len()) as u64;
         let mut command_index = 0;
         let applied = catch_unwind(AssertUnwindSafe(|| {
             self.apply_commands(
@@ -553,18 +568,18 @@ impl StateMachine for ShardMachine {
                 return Err(self.handle_failed_command(position.index, &commands, command_index, &*panic));
             }
         };
-        self.publish_expiry_and_transfers();
+        self.publish_to_proposer();
         self.tracker.deliver_results(self.books.take_settled());
         Ok(MachineResponse(packed.freeze()))
     }
 
     fn take_replay_cost_bytes(&mut self) -> u64 {
-        self.books.shard_mut().take_day_end_bytes()
+        self.books.shard_mut().take_day_end_bytes() + std::mem::take(&mut self.bytes_saved_by_compression)
     }
 
     fn deferrable_entries(&self) -> IsDeferrable {
         |entry| {
-            let commands = entry_batch::unpack_entry_batch(entry.body.clone()).unwrap_or_default();
+            let commands = entry_batch::stored_commands(entry.body.clone()).unwrap_or_default();
             steps::are_all_pre_decision_steps(
                 commands.iter().map(|command| (command.kind, &command.body[..])),
             )
@@ -660,7 +675,7 @@ impl StateMachine for ShardMachine {
         });
         let next = unpacked.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))?;
         next.activate(&self.shard_folder)?;
-        let (expiry, tracker) = (self.next_expiry.clone(), self.tracker.clone());
+        let shared = (self.next_expiry.clone(), self.tracker.clone(), self.allows_compression.clone());
         let (witness, repairer, failures) =
             (self.witness.take(), self.repairer.take(), self.failures.clone());
         let books = (next, journal);
@@ -674,9 +689,9 @@ impl StateMachine for ShardMachine {
         let opened =
             opened.with_apply_observer(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
-        (self.next_expiry, self.tracker) = (expiry, tracker);
+        (self.next_expiry, self.tracker, self.allows_compression) = shared;
         self.release_unserved_memory();
-        self.publish_expiry_and_transfers();
+        self.publish_to_proposer();
         if self.meta != state_snapshot.meta {
             return Err(io::Error::other(
                 "the installed snapshot's log position differs from the announced one",

@@ -35,7 +35,7 @@ use fen_raft::{EntryBatch, Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
 use queue::CommandQueues;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -122,7 +122,7 @@ impl Proposer {
     /// Starts the proposer, which stops when the last clone is dropped.
     pub fn start(
         group: ReplicationGroup<ShardMachine>,
-        next_expiry: Arc<AtomicU64>,
+        (next_expiry, allows_compression): (Arc<AtomicU64>, Arc<AtomicBool>),
         outcomes: Arc<CrossShardTracker>,
         (node, NodeEnvironment { clock, executor, indexes: data_dir, .. }): (NodeId, NodeEnvironment),
         (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
@@ -130,7 +130,13 @@ impl Proposer {
         let (queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let (step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
-        tokio::spawn(run_batcher(group.clone(), clock.clone(), queued, (disk.clone(), node)));
+        tokio::spawn(run_batcher(
+            group.clone(),
+            clock.clone(),
+            queued,
+            (disk.clone(), node),
+            allows_compression,
+        ));
         let memory_budget = Arc::new(Semaphore::new(PENDING_KIB_MAX));
         let (retained_snapshot, snapshot_leader) = (RetainedSnapshot::default(), SnapshotLeader::default());
         let audit_cache = AuditCache::default();
@@ -378,6 +384,7 @@ async fn run_batcher(
     clock: Arc<dyn ProposalClock>,
     mut queue: CommandQueues<QueuedCommand>,
     (disk, node): (DiskSpace, NodeId),
+    allows_compression: Arc<AtomicBool>,
 ) {
     let (in_flight, small_slot) = (Arc::new(Semaphore::new(ENTRY_BATCHES_MAX)), Arc::new(Semaphore::new(1)));
     let (mut carried_over, mut batching_delay): (Option<QueuedCommand>, _) = (None, BatchingDelay::default());
@@ -411,7 +418,8 @@ async fn run_batcher(
             drop(first.waiter.reply.send(Err(disk_full_error(node))));
             continue;
         }
-        let mut builder = BatchBuilder::starting_with(first);
+        let packer = EntryBatchPacker::default().with_compression(allows_compression.load(Ordering::Relaxed));
+        let mut builder = BatchBuilder::starting_with(first, packer);
         let small_permit = if builder.is_small() {
             let is_first = small_slot.available_permits() > 0;
             let Ok(small_permit) = small_slot.clone().acquire_owned().await else { return };
@@ -447,9 +455,8 @@ struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    fn starting_with(first: QueuedCommand) -> Self {
-        let (packer, waiters) = (EntryBatchPacker::default(), Vec::new());
-        let mut builder = Self { packer, waiters, clients: 0, bytes: 0, principal: None };
+    fn starting_with(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
+        let mut builder = Self { packer, waiters: Vec::new(), clients: 0, bytes: 0, principal: None };
         builder.add(first);
         builder
     }

@@ -75,7 +75,7 @@ impl ShardMachine {
             (EntryBatchOrigin::Followed(_), _) => Some(MachineResponse::default()),
             (EntryBatchOrigin::Ends, _) => {
                 self.stop_following();
-                self.publish_expiry_and_transfers();
+                self.publish_to_proposer();
                 Some(MachineResponse::default())
             }
             (EntryBatchOrigin::Own, Some(_)) => Some(reject_commands(entry_batch)),
