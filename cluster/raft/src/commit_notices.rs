@@ -3,13 +3,18 @@
 //! When an entry commits, the Raft library sends each follower a request without entries, which carries only the
 //! new commit index. These notices and their responses are half of a lightly loaded group's messages. They are
 //! omitted for *deferrable* entries, whose commit the follower learns with the next heartbeat or other entry instead.
-//! It then applies them together, which is cheaper than waking its state machine for each.
+//! It then applies them together, which is cheaper than waking its state machine for each. Any other notice waits
+//! for [`NOTICE_DELAY`], and is omitted if the next entry carries its commit index in the meantime.
 //!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
-//! interval. The commit of every other entry is announced at once. A stream that has carried no entry loses no
+//! interval. The commit of every other entry is announced within that delay. A stream that has carried no entry loses no
 //! request, because the library probes a follower's log with such streams and needs their responses.
 
 use crate::types::EntryBatch;
+use std::time::Duration;
+
+/// How long a notice waits for the next entry. Clients get their responses from the leader and do not wait for it.
+pub(crate) const NOTICE_DELAY: Duration = Duration::from_millis(2);
 
 /// Returns whether followers may learn of an entry's commit with the next heartbeat.
 pub type IsDeferrable = fn(&EntryBatch) -> bool;
@@ -17,7 +22,7 @@ pub type IsDeferrable = fn(&EntryBatch) -> bool;
 /// The state of one append stream. See the module documentation.
 #[derive(Default)]
 pub(crate) struct CommitNotices {
-    /// The last entry whose commit must be announced at once.
+    /// The last entry whose commit must be announced promptly.
     last_urgent: Option<u64>,
     /// The last entry that this stream has carried.
     last_sent: Option<u64>,
@@ -35,6 +40,10 @@ impl CommitNotices {
             self.last_urgent = index.checked_sub(1);
         }
         self.last_sent = Some(index);
+    }
+
+    pub(crate) fn has_sent_entries(&self) -> bool {
+        self.last_sent.is_some()
     }
 
     /// Returns whether the request must carry this commit index, and if so records it.

@@ -3,7 +3,7 @@
 
 use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
-use crate::commit_notices::{CommitNotices, IsDeferrable};
+use crate::commit_notices::{CommitNotices, IsDeferrable, NOTICE_DELAY};
 use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
 use crate::inbox;
@@ -29,6 +29,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
 /// Frame kinds of the replication protocol.
 pub(crate) mod kind {
@@ -251,7 +252,7 @@ struct SendTask(tokio::task::JoinHandle<()>);
 
 impl SendTask {
     fn start<S>(
-        mut input: S,
+        input: S,
         sender: fen_net::CallSender,
         (group, tail): (GroupId, Arc<SharedTail>),
         window: mpsc::Sender<bool>,
@@ -260,9 +261,27 @@ impl SendTask {
     where
         S: Stream<Item = AppendEntriesRequest<RaftTypes>> + Send + Unpin + 'static,
     {
+        let mut input = input.fuse();
         Self(tokio::spawn(async move {
             let (mut notices, mut announced) = (CommitNotices::default(), None);
-            while let Some(mut request) = input.next().await {
+            let send = async |request: AppendEntriesRequest<RaftTypes>| {
+                window.send(!request.entries.is_empty()).await.is_ok()
+                    && sender.send(kind::APPEND, group.0, encode_append(request, &tail)).await.is_ok()
+            };
+            // A notice that waits for an entry to carry its commit index, and its deadline.
+            let mut delayed: Option<(AppendEntriesRequest<RaftTypes>, Instant)> = None;
+            loop {
+                let next = match &delayed {
+                    Some((_, deadline)) => timeout_at(*deadline, input.next()).await.ok().flatten(),
+                    None => input.next().await,
+                };
+                let Some(mut request) = next else {
+                    let Some((notice, _)) = delayed.take() else { return };
+                    if send(notice).await {
+                        continue;
+                    }
+                    return;
+                };
                 for entry in &request.entries {
                     let can_wait =
                         matches!(&entry.payload, EntryPayload::Normal(batch) if is_deferrable(batch));
@@ -277,10 +296,10 @@ impl SendTask {
                     // The library matches responses to requests by log position, so it misses none.
                     continue;
                 }
-                if window.send(has_entries).await.is_err() {
-                    return;
-                }
-                if sender.send(kind::APPEND, group.0, encode_append(request, &tail)).await.is_err() {
+                let deadline = delayed.take().map(|(_, deadline)| deadline);
+                if !has_entries && notices.has_sent_entries() {
+                    delayed = Some((request, deadline.unwrap_or_else(|| Instant::now() + NOTICE_DELAY)));
+                } else if !send(request).await {
                     return;
                 }
             }
