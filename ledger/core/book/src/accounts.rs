@@ -151,6 +151,12 @@ impl Accounts {
         self.table.prefetch(slot_to_index(slot));
     }
 
+    /// Prefetches only the id of the account in a slot.
+    #[inline]
+    pub(crate) fn prefetch_id(&self, slot: AccountSlot) {
+        crate::cpu_cache::prefetch(&self.get(slot).id);
+    }
+
     /// Returns the internal record of the account in a slot.
     #[inline]
     pub fn get(&self, slot: AccountSlot) -> &Account {

@@ -63,6 +63,7 @@ pub fn inject_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) 
         let offset = if separately { u128::from(slot) } else { 0 };
         BorrowerKey { customer: borrower.customer.saturating_add(offset), ..borrower }
     };
-    let (borrowers, _) = OpenLoansByBorrower::restore(register.len(), listed.iter().copied(), borrower_of);
+    let open = listed.iter().map(|slot| (*slot, borrower_of(*slot)));
+    let (borrowers, _) = OpenLoansByBorrower::restore(open, borrower_of);
     book.loans.register.borrowers = borrowers;
 }

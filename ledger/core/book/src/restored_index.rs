@@ -58,9 +58,7 @@ impl HashedSlots {
     /// Builds the index of all `count` entries.
     fn into_index(self, count: usize) -> SlotIndex {
         let mut index = SlotIndex::with_capacity(count);
-        for (hash, slot) in self.entries() {
-            index.insert(hash, slot);
-        }
+        self.entries().for_each(|(hash, slot)| index.insert(hash, slot));
         index
     }
 }
@@ -87,22 +85,26 @@ impl RestoredIndex {
 
     /// Adds the ids of a page. Entries after the table's last id are ignored.
     pub(crate) fn add_page(&mut self, ids: impl Iterator<Item = u128>) {
-        self.add_entries(ids.zip(u32::try_from(self.added).unwrap_or(u32::MAX)..=u32::MAX));
+        ids.zip(u32::try_from(self.added).unwrap_or(u32::MAX)..=u32::MAX)
+            .for_each(|(id, slot)| self.add(id, slot));
     }
 
-    /// Adds ids with their slots. Entries after the expected number of ids are ignored.
-    pub(crate) fn add_entries(&mut self, entries: impl Iterator<Item = (u128, u32)>) {
-        let Some(hashed) = &mut self.hashed else { return };
-        let remaining = self.count.saturating_sub(self.added);
-        for (id, slot) in entries.take(remaining) {
-            hashed.push(hash_of(id), slot);
-            self.added = self.added.saturating_add(1);
-        }
+    /// Adds an id with its slot, unless the expected number of ids has been added.
+    #[inline]
+    pub(crate) fn add(&mut self, id: u128, slot: u32) {
+        let Some(hashed) = self.hashed.as_mut().filter(|_| self.added < self.count) else { return };
+        hashed.push(hash_of(id), slot);
+        self.added = self.added.saturating_add(1);
         if self.added == self.count && self.count >= THREADED_IDS_MIN {
-            let (count, hashed) = (self.count, self.hashed.take());
-            let fill = move || hashed.map(|hashed| hashed.into_index(count)).unwrap_or_default();
-            self.builder = Some(thread::spawn(fill));
+            self.start_builder();
         }
+    }
+
+    #[cold]
+    fn start_builder(&mut self) {
+        let (count, hashed) = (self.count, self.hashed.take());
+        let fill = move || hashed.map(|hashed| hashed.into_index(count)).unwrap_or_default();
+        self.builder = Some(thread::spawn(fill));
     }
 
     /// Returns the index once all pages have been added.

@@ -169,9 +169,17 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Returns the resident records of a page with their slots, including the empty ones after the table's end.
     fn resident_records_in_page(&self, page: usize) -> impl Iterator<Item = (usize, T)> {
-        let count = if matches!(self.table.pages[page], StoredPage::Absent) { 0 } else { PER_PAGE };
-        let slots = (page * PER_PAGE..).take(count);
-        slots.filter(|slot| self.is_resident(*slot)).map(|slot| (slot, self.read(slot)))
+        // A restart scans all records, so the usual page is iterated as a slice.
+        let (plain, other_count): (&[T], usize) = match &self.table.pages[page] {
+            StoredPage::Plain(plain) => (&plain.0, 0),
+            StoredPage::Packed(_) | StoredPage::Sparse(_) => (&[], PER_PAGE),
+            StoredPage::Absent => (&[], 0),
+        };
+        let first = page * PER_PAGE;
+        let others = (first..first + other_count).filter(|slot| self.is_resident(*slot));
+        (first..first + plain.len())
+            .zip(plain.iter().copied())
+            .chain(others.map(|slot| (slot, self.read(slot))))
     }
 
     /// Returns the records that are in memory, with their slots.

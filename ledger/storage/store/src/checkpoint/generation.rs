@@ -14,8 +14,10 @@ const RUN_PAGES: usize = 32;
 /// The minimum number of pages for which read-ahead pays off (64 MiB).
 const READ_AHEAD_PAGES_MIN: usize = 1024;
 
-/// The number of runs read ahead (8 MiB).
-const READ_AHEAD_RUNS: usize = 4;
+const READ_AHEAD_THREADS: usize = 3;
+
+/// The number of runs that each thread reads ahead (4 MiB).
+const READ_AHEAD_RUNS: usize = 2;
 
 /// A run of contiguous pages.
 type PageRun<'g> = Vec<(PageId, &'g PageLocation)>;
@@ -128,31 +130,37 @@ impl Generation {
         Ok(())
     }
 
-    /// Like [`Self::load`], but a separate thread reads ahead while pages are visited.
+    /// Like [`Self::load`], but other threads read ahead while pages are visited. They take the runs in turn, so that
+    /// one decompresses while another waits for the disk.
     fn load_ahead(&self, wanted: PageRun<'_>, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
+        let runs: Vec<PageRun<'_>> = group_into_runs(wanted).collect();
         thread::scope(|scope| {
-            let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
-            let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
-            for _ in 0..READ_AHEAD_RUNS {
-                let _sent = empty_tx.send(BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES));
-            }
-            let read_all = move || {
-                let mut stored = BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES);
-                for (run, mut pages) in group_into_runs(wanted).zip(&empty_rx) {
-                    let result = self.read_run(&run, &mut stored, &mut pages);
-                    let is_last = result.is_err();
-                    if filled_tx.send(result.map(|()| (run, pages))).is_err() || is_last {
-                        return;
-                    }
+            let mut readers = Vec::new();
+            for first in 0..READ_AHEAD_THREADS {
+                let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
+                let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
+                for _ in 0..READ_AHEAD_RUNS {
+                    let _sent = empty_tx.send(BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES));
                 }
-            };
-            let spawned =
-                thread::Builder::new().name("fen-read-ahead".to_owned()).spawn_scoped(scope, read_all);
-            spawned
-                .map_err(CheckpointError::map_disk_error(PAGES_NAME, "starting the read-ahead thread for"))?;
-            for result in filled_rx {
-                let (run, pages) = result?;
-                visit_run(&run, &pages, visit)?;
+                let own_runs = runs.iter().skip(first).step_by(READ_AHEAD_THREADS);
+                let read_all = move || {
+                    let mut stored = BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES);
+                    own_runs.zip(empty_rx).try_for_each(|(run, mut pages)| {
+                        let result = self.read_run(run, &mut stored, &mut pages);
+                        filled_tx.send(result.map(|()| pages)).ok()
+                    })
+                };
+                let spawned =
+                    thread::Builder::new().name("fen-read-ahead".to_owned()).spawn_scoped(scope, read_all);
+                spawned.map_err(CheckpointError::map_disk_error(
+                    PAGES_NAME,
+                    "starting a read-ahead thread for",
+                ))?;
+                readers.push((filled_rx, empty_tx));
+            }
+            for (run, (filled_rx, empty_tx)) in runs.iter().zip(readers.iter().cycle()) {
+                let pages = filled_rx.recv().expect("a read-ahead thread sends each of its runs")?;
+                visit_run(run, &pages, visit)?;
                 let _returned = empty_tx.send(pages);
             }
             Ok(())

@@ -66,21 +66,21 @@ impl OpenLoansByBorrower {
         previous
     }
 
-    /// Rebuilds the lists from the open loans, given in slot order, of which there are at most `loans`. Also returns the
+    /// Rebuilds the lists from the open loans, given in slot order with their borrowers. Also returns the
     /// loans that are not their borrower's first.
     pub(crate) fn restore(
-        loans: usize,
-        open: impl Iterator<Item = LoanSlot>,
+        open: impl ExactSizeIterator<Item = (LoanSlot, BorrowerKey)>,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (Self, Vec<LoanSlot>) {
+        let loans = open.len();
         let mut borrowers = Self { first: SlotIndex::with_capacity(loans), next: SlotIndex::default() };
         let (mut additional, mut hashed) = (Vec::new(), HashedSlots::with_capacity(loans));
-        open.for_each(|slot| hashed.push(borrower_of(slot).hash(), slot));
-        for (hash, slot) in hashed.entries() {
+        open.for_each(|(slot, borrower)| hashed.push(borrower.hash(), slot));
+        hashed.entries().for_each(|(hash, slot)| {
             if !borrowers.add_hashed(hash, slot, &borrower_of) {
                 additional.push(slot);
             }
-        }
+        });
         (borrowers, additional)
     }
 
@@ -164,7 +164,8 @@ mod tests {
         let mut borrowers = OpenLoansByBorrower::default();
         let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();
         assert_eq!(firsts, [true, true, true, false, false, false, false, false, false]);
-        let (restored, mut additional) = OpenLoansByBorrower::restore(9, 0..9, borrower_of);
+        let (restored, mut additional) =
+            OpenLoansByBorrower::restore((0..9).map(|slot| (slot, borrower_of(slot))), borrower_of);
         additional.sort_unstable();
         assert_eq!(additional, [3, 4, 5, 6, 7, 8]);
         let loans = |borrowers: &OpenLoansByBorrower, customer| {

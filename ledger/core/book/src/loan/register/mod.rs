@@ -16,6 +16,7 @@ mod calendar;
 mod events;
 mod packing;
 mod record;
+mod restored_loans;
 mod retirement;
 mod snapshot;
 mod unsettled;

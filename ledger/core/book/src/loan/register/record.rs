@@ -109,6 +109,11 @@ impl LoanRecord {
         })
     }
 
+    /// Returns whether the loan has a compact state.
+    pub(crate) fn is_compact(&self) -> bool {
+        self.is_compact != 0
+    }
+
     /// Stores a compact state.
     pub(crate) fn set_compact(&mut self, compact: &CompactLoanState) {
         self.is_compact = 1;

@@ -8,10 +8,11 @@ use super::super::money::Money;
 use super::super::product::Product;
 use super::super::unbilled::{ProductUnbilledInterest, SameRateAccrualGroup};
 use super::events::{index_value, to_event_slot};
+use super::restored_loans::{DerivedState, RestoredLoans};
 use super::retirement::to_slot;
 use super::{
     BlobStore, EventTable, InternedLoanAgreements, LoanEventStore, LoanRegister, LoanSlot, LoanTable,
-    OpenLoansByBorrower, OriginationTable, WakeUpSchedule, to_usize,
+    OriginationTable, WakeUpSchedule, borrower_of, to_usize,
 };
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
@@ -24,8 +25,6 @@ use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Clock, Day, TickRate};
 use std::collections::BTreeMap;
-use std::panic::resume_unwind;
-use std::thread;
 
 /// The number of records in each of the register's tables.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -44,6 +43,7 @@ pub(crate) struct LoanTables {
     records: LoanTable,
     ids: RestoredIndex,
     calendar: WakeUpSchedule,
+    summary: RestoredLoans,
     pub(crate) facts: OriginationTable,
     events: EventTable,
     event_ids: RestoredIndex,
@@ -84,31 +84,27 @@ impl LoanTables {
     pub(crate) fn restore_records(&mut self, bytes: &[u8]) {
         self.records.restore_page(bytes);
         let records = self.records.last_restored_page().map(|(slot, record)| (to_slot(slot), record));
-        let records = records.take_while(|(slot, _)| u64::from(*slot) < self.counts.loans);
-        let mut ids = Vec::new();
-        for (slot, record) in records {
-            ids.push((record.id, slot));
+        records.filter(|(slot, _)| u64::from(*slot) < self.counts.loans).for_each(|(slot, record)| {
+            self.ids.add(record.id, slot);
+            self.summary.add(slot, &record, self.counts.terms_lines);
             if let Some(day) = record.wakes_on() {
                 self.calendar.schedule(day, slot);
             }
-        }
-        self.ids.add_entries(ids.into_iter());
+        });
     }
 
     pub(crate) fn restore_events(&mut self, bytes: &[u8]) {
         self.events.restore_page(bytes);
         let first_recent = to_event_slot(self.events.indexed);
         let events = self.events.last_restored_page().map(|(slot, event)| (to_event_slot(slot), event));
-        let mut ids = Vec::new();
-        for (slot, event) in events.take_while(|(slot, _)| *slot < self.counts.events) {
+        events.filter(|(slot, _)| *slot < self.counts.events).for_each(|(slot, event)| {
             self.has_invalid_event |=
                 u64::from(event.loan) >= self.counts.loans || event.previous_slot() >= Some(slot);
             if slot >= first_recent {
                 self.highest_event.record(event.id);
-                ids.push((event.id, index_value(slot)));
+                self.event_ids.add(event.id, index_value(slot));
             }
-        }
-        self.event_ids.add_entries(ids.into_iter());
+        });
     }
 
     /// Finishes the restore. Returns false if the pages do not hold the expected record counts or an event
@@ -191,26 +187,36 @@ impl LoanRegister {
     }
 
     /// Restores the tables of a checkpoint and rebuilds their indexes. Expanded loans are restored separately.
+    /// Returns `None` if a record is invalid.
     fn restore(
         tables: LoanTables,
         products: &BTreeMap<u128, ProductVersions>,
         accounts: &Accounts,
-    ) -> Option<Self> {
+    ) -> Option<(Self, DerivedState)> {
         let LoanTables {
-            records, ids, calendar, facts, events, event_ids, highest_event, orders, terms, ..
+            records,
+            ids,
+            calendar,
+            summary,
+            facts,
+            events,
+            event_ids,
+            highest_event,
+            orders,
+            terms,
+            ..
         } = tables;
         let version = |product_id, number: u32| -> Option<&Product> {
             let index = usize::try_from(number).ok()?.checked_sub(1)?;
             products.get(&product_id)?.versions.get(index)
         };
         let agreements = InternedLoanAgreements::restore(terms, version)?;
-        let is_within = |slot: u32, len: usize| to_usize(slot) < len;
-        let is_valid = records.resident_records().all(|(_, record)| {
-            is_within(record.account.get(), accounts.len())
-                && is_within(record.agreement, agreements.len())
-                && record.last_event().is_none_or(|event| event < to_event_slot(events.len()))
-        });
-        is_valid.then(|| Self {
+        // The threads that build the id indexes are still running.
+        let borrower = |slot| borrower_of(&records.get(to_usize(slot)), &agreements, accounts);
+        let (borrowers, derived) =
+            summary.derive_state(&agreements, (accounts, to_event_slot(events.len())), borrower)?;
+        let register = Self {
+            borrowers,
             index: ids.finish(),
             records,
             facts,
@@ -218,51 +224,8 @@ impl LoanRegister {
             agreements,
             calendar,
             ..Self::default()
-        })
-    }
-}
-
-/// The state derived from all loans of a register.
-struct DerivedState {
-    borrowers: OpenLoansByBorrower,
-    /// The number of open loans of each product. Subtracting those in `additional` gives its borrower count.
-    open: BTreeMap<u128, u32>,
-    /// Open loans whose borrower has an earlier open loan of the same product.
-    additional: Vec<LoanSlot>,
-    /// The loans without a compact state.
-    expanded: Vec<LoanSlot>,
-}
-
-impl LoanRegister {
-    /// Derives the state from the records. Returns `None` if a record has a state that its contract does not
-    /// allow.
-    fn derive_state(&self, accounts: &Accounts) -> Option<DerivedState> {
-        let records = || self.records.resident_records().map(|(slot, record)| (to_slot(slot), record));
-        let list = || {
-            let open = records()
-                .filter(|(_, record)| record.principal_towards_limits().is_positive())
-                .map(|(slot, _)| slot);
-            let resident = self.records.len().saturating_sub(self.records.evicted_count());
-            OpenLoansByBorrower::restore(resident, open, |slot| self.borrower(slot, accounts))
         };
-        thread::scope(|scope| {
-            let list_builder = scope.spawn(list);
-            let (mut open, mut expanded) = (BTreeMap::new(), Vec::new());
-            for (slot, record) in records() {
-                let agreement = self.agreements.get(record.agreement);
-                if record.principal_towards_limits().is_positive() {
-                    let count: &mut u32 = open.entry(agreement.product_id).or_default();
-                    *count = count.checked_add(1)?;
-                }
-                if record.compact_state().is_none() {
-                    expanded.push(slot);
-                } else if agreement.ordinary.is_none() {
-                    return None;
-                }
-            }
-            let (borrowers, additional) = list_builder.join().unwrap_or_else(|panic| resume_unwind(panic));
-            Some(DerivedState { borrowers, open, additional, expanded })
-        })
+        Some((register, derived))
     }
 }
 
@@ -415,9 +378,9 @@ impl Loans {
 
     fn from_snapshot_parts(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
-        loans.register = LoanRegister::restore(tables, &loans.products, accounts)?;
-        let DerivedState { borrowers, open, additional, expanded } = loans.register.derive_state(accounts)?;
-        loans.register.borrowers = borrowers;
+        let (register, DerivedState { open, additional, expanded }) =
+            LoanRegister::restore(tables, &loans.products, accounts)?;
+        loans.register = register;
         for (product_id, count) in open {
             loans.products.get_mut(&product_id)?.borrowers = count;
         }

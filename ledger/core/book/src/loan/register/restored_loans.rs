@@ -1,0 +1,114 @@
+//! Collects what a restart derives from the loan records, while each page is in the CPU cache. The agreements and
+//! the size of the other tables are known only later, so the records are validated at the end, from this summary.
+
+use super::borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
+use super::record::{EventSlot, LoanRecord};
+use super::{InternedLoanAgreements, LoanSlot, to_usize};
+use crate::accounts::Accounts;
+use crate::quantity::AccountSlot;
+use std::collections::BTreeMap;
+
+/// The number of loans by which the accounts are prefetched.
+const PREFETCH_DISTANCE: usize = 16;
+
+/// A loan with outstanding principal.
+#[derive(Clone, Copy)]
+struct OpenLoan {
+    slot: LoanSlot,
+    account: AccountSlot,
+    agreement: u32,
+}
+
+/// The loans of one agreement.
+#[derive(Clone, Copy, Default)]
+struct AgreementUse {
+    open_loans: u32,
+    has_compact_loan: bool,
+}
+
+/// A summary of the loan records restored so far.
+#[derive(Default)]
+pub(super) struct RestoredLoans {
+    open: Vec<OpenLoan>,
+    expanded: Vec<LoanSlot>,
+    /// By agreement number.
+    agreements: Vec<AgreementUse>,
+    has_invalid_agreement: bool,
+    highest_account: Option<u32>,
+    highest_event: Option<EventSlot>,
+}
+
+/// The state derived from all loans of a register.
+pub(super) struct DerivedState {
+    /// The number of open loans of each product. Subtracting those in `additional` gives its borrower count.
+    pub(super) open: BTreeMap<u128, u32>,
+    /// Open loans whose borrower has an earlier open loan of the same product.
+    pub(super) additional: Vec<LoanSlot>,
+    /// The loans without a compact state.
+    pub(super) expanded: Vec<LoanSlot>,
+}
+
+impl RestoredLoans {
+    /// Adds the next loan that is in memory. The checkpoint has at most `agreements_max` agreements.
+    #[inline]
+    pub(super) fn add(&mut self, slot: LoanSlot, record: &LoanRecord, agreements_max: u64) {
+        let LoanRecord { account, agreement, .. } = *record;
+        self.highest_account = self.highest_account.max(Some(account.get()));
+        self.highest_event = self.highest_event.max(record.last_event());
+        if u64::from(agreement) >= agreements_max {
+            self.has_invalid_agreement = true;
+            return;
+        }
+        if self.agreements.len() <= to_usize(agreement) {
+            self.agreements.resize(to_usize(agreement).saturating_add(1), AgreementUse::default());
+        }
+        let usage = &mut self.agreements[to_usize(agreement)];
+        if record.principal_towards_limits().is_positive() {
+            usage.open_loans = usage.open_loans.saturating_add(1);
+            self.open.push(OpenLoan { slot, account, agreement });
+        }
+        if record.is_compact() {
+            usage.has_compact_loan = true;
+        } else {
+            self.expanded.push(slot);
+        }
+    }
+
+    /// Returns `None` if a record refers to something that does not exist, or has a state that its contract does not
+    /// allow. `borrower_of` is called only for valid records.
+    pub(super) fn derive_state(
+        self,
+        agreements: &InternedLoanAgreements,
+        (accounts, event_count): (&Accounts, EventSlot),
+        borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
+    ) -> Option<(OpenLoansByBorrower, DerivedState)> {
+        let is_valid = !self.has_invalid_agreement
+            && self.agreements.len() <= agreements.len()
+            && self.highest_account.is_none_or(|account| to_usize(account) < accounts.len())
+            && self.highest_event.is_none_or(|event| event < event_count);
+        if !is_valid {
+            return None;
+        }
+        let mut open = BTreeMap::new();
+        for (number, usage) in (0..).zip(&self.agreements) {
+            let agreement = agreements.get(number);
+            if usage.has_compact_loan && agreement.ordinary.is_none() {
+                return None;
+            }
+            if usage.open_loans > 0 {
+                let count: &mut u32 = open.entry(agreement.product_id).or_default();
+                *count = count.checked_add(usage.open_loans)?;
+            }
+        }
+        let with_borrower = |(index, loan): (usize, &OpenLoan)| {
+            if let Some(later) = self.open.get(index.saturating_add(PREFETCH_DISTANCE)) {
+                accounts.prefetch_id(later.account);
+            }
+            let customer = customer_id_of(accounts.get(loan.account).id);
+            (loan.slot, BorrowerKey { product_id: agreements.get(loan.agreement).product_id, customer })
+        };
+        let open_loans = self.open.iter().enumerate().map(with_borrower);
+        let (borrowers, additional) = OpenLoansByBorrower::restore(open_loans, borrower_of);
+        Some((borrowers, DerivedState { open, additional, expanded: self.expanded }))
+    }
+}
