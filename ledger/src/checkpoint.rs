@@ -6,7 +6,7 @@ use crate::notification::ApplyNotification;
 use crate::shard::{CheckpointHeader, OTHER_TABLES};
 use crossbeam_channel::{Receiver, Sender};
 use fen_book::snapshot::{Table, TablePage};
-use fen_store::background::write_with_pauses;
+use fen_store::background::{lower_priority, write_with_pauses};
 use fen_store::checkpoint::{CheckpointDraft, CheckpointError, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
@@ -143,6 +143,7 @@ pub(crate) struct CheckpointThread {
 impl CheckpointThread {
     /// Runs until the apply thread exits or a checkpoint cannot be written.
     pub(crate) fn run(mut self, work: &Receiver<CheckpointWork>) {
+        lower_priority();
         while let Ok(next) = work.recv() {
             let CheckpointWork::Begin(header) = next else { continue };
             let checkpoint = Checkpoint { header: header.as_bytes(), chunk: header.book.chunk, beside: &[] };

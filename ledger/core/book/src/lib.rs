@@ -1,7 +1,8 @@
 //! The book: a state machine of accounts, transfers and loans that is a pure function of the log.
 //!
 //! **Invariants.** The same commands produce the same bytes on every replica and in every release. The crate
-//! uses no clock, disk, network, threads, randomness, hash iteration order or floating point. Debits equal
+//! uses no clock, disk, network, randomness, hash iteration order or floating point, and threads only to calculate
+//! pure functions ahead. Debits equal
 //! credits in every ledger after every command. Records that have left memory are read back, unchanged, through a
 //! trait that the owner implements: see [`retirement`].
 //!

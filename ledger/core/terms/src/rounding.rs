@@ -63,6 +63,7 @@ impl RoundingMode {
 
     /// Rounds `numerator / denominator` to a multiple of `unit`. Returns `None` if the denominator or unit is
     /// zero or the result overflows 128 bits. The integer counterpart of [`Self::round`].
+    #[inline]
     pub fn divide(self, numerator: u128, denominator: u128, unit: Money) -> Option<Money> {
         let divisor = denominator.checked_mul(unit.get())?;
         // Most values fit in 64 bits, for which the CPU has a native division.

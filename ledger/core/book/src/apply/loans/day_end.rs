@@ -6,12 +6,13 @@
 //! in between. The result does not depend on the chunk size.
 
 use super::accrued_interest_change;
-use super::look_ahead::LOANS_PER_PREFETCH;
 use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
+use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, Precalculation};
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
 use crate::loan::codes::DAY_END_CODE;
+use crate::loan::compact::CompactStep;
 use crate::loan::control::Position;
 use crate::loan::day_end::{
     CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCTS_PER_UNIT, TIMESTAMPS_PER_CHUNK,
@@ -211,23 +212,17 @@ impl Book {
     ) -> usize {
         let slots = self.loans.take_loans_due_for_day_end(day, budget);
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
-        for (index, slot) in slots.iter().enumerate() {
-            if index % LOANS_PER_PREFETCH == 0 {
-                self.prefetch_loans(&slots[index..].iter().take(LOANS_PER_PREFETCH).copied());
+        let inputs = Precalculation::for_loans(&self.loans, &slots, day);
+        Precalculation::run_beside(inputs.as_ref(), |batches| {
+            for batch_slots in slots.chunks(LOANS_PER_BATCH) {
+                let batch = batches.next_batch();
+                for (index, slot) in batch_slots.iter().enumerate() {
+                    self.prefetch_for_day_end(batch_slots, &batch, index);
+                    let precalculated = batch.get(index).and_then(Option::as_ref);
+                    self.close_day_of_loan((*slot, precalculated), day, (timestamp, prefetch), &mut changes);
+                }
             }
-            self.day_end_item = Some(DayEndItem::Loan(*slot).into());
-            #[cfg(feature = "planted")]
-            crate::planted::fail_at_loan(self.loans.register.record(*slot).id);
-            if self.reprice_or_requeue(*slot, day, timestamp, prefetch) {
-                continue;
-            }
-            self.collect_due_from_borrower(*slot, day, timestamp, prefetch);
-            self.write_off_by_rule(*slot, day, timestamp, prefetch);
-            let product_id = self.loans.register.agreement(*slot).product_id;
-            let change = self.roll_loan_forward(*slot, day);
-            self.schedule_relief(self.loans.register.record(*slot).id, day);
-            changes.entry(product_id).or_default().add(&change);
-        }
+        });
         self.day_end_item = None;
         for (product, change) in changes {
             self.post_product_total(product, &change, day, timestamp, prefetch);
@@ -235,31 +230,56 @@ impl Book {
         slots.len()
     }
 
-    /// Rolls one loan forward to a day and returns the change in its position.
-    fn roll_loan_forward(&mut self, slot: LoanSlot, day: Day) -> Position {
+    /// Reprices, collects, writes off and rolls one loan, and adds the roll's effect to its product's changes.
+    fn close_day_of_loan(
+        &mut self,
+        (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
+        day: Day,
+        (timestamp, prefetch): (&mut Timestamp, &Prefetch),
+        changes: &mut BTreeMap<ProductId, Position>,
+    ) {
+        self.day_end_item = Some(DayEndItem::Loan(slot).into());
+        #[cfg(feature = "planted")]
+        crate::planted::fail_at_loan(self.loans.register.record(slot).id);
+        if self.reprice_or_requeue(slot, day, timestamp, prefetch) {
+            return;
+        }
+        self.collect_due_from_borrower((slot, precalculated), day, timestamp, prefetch);
+        self.write_off_by_rule(slot, day, timestamp, prefetch);
+        let total = changes.entry(self.loans.register.agreement(slot).product_id).or_default();
+        self.roll_loan_forward((slot, precalculated), day, total);
+        self.schedule_relief(self.loans.register.record(slot).id, day);
+    }
+
+    /// Rolls one loan forward to a day and adds the change in its position to `total`.
+    fn roll_loan_forward(
+        &mut self,
+        (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
+        day: Day,
+        total: &mut Position,
+    ) {
         let Self { loans, accounts, .. } = self;
-        if let Some(mut run) = loans.register.compact_loan(slot) {
-            let (before, earned_before) = (run.control_account_position(), run.unbilled_accrual());
-            run.advance_to(day);
-            let change = run.control_account_position().since(&before);
-            let (compact, wakes_on, earns) = (run.compact, run.next_change(), run.unbilled_accrual());
-            loans.store_compact(slot, (&compact, wakes_on), &change, (&earned_before, &earns), accounts);
-            return change;
+        let calculate = || loans.register.compact_loan(slot).map(|mut loan| loan.roll_forward(day));
+        let known = precalculated.and_then(|known| known.roll(loans.register.record(slot).compact_state()));
+        debug_assert!(known.is_none() || known == calculate().as_ref(), "a precalculated roll is exact");
+        let calculated = if known.is_none() { calculate() } else { None };
+        if let Some(CompactStep { change, compact, wakes_on, unbilled }) = known.or(calculated.as_ref()) {
+            loans.store_compact(slot, (compact, *wakes_on), change, (&unbilled.0, &unbilled.1), accounts);
+            return total.add(change);
         }
         let loan = loans.loan_at(slot, accounts).into_owned();
         let projection = loans.evaluate_loan(&loan, &loan.events, day);
         let projection =
             projection.expect("a loan's events were folded successfully before they were accepted");
-        let change = projection.position.since(&loan.posted);
+        total.add(&projection.position.since(&loan.posted));
         loans.store_evaluation(slot, loan, &projection, day, accounts);
-        change
     }
 
     /// Collects the amount due up to the previous day from the borrower's account. If funds are insufficient,
     /// collects what is available, provided that the product allows partial collection.
     fn collect_due_from_borrower(
         &mut self,
-        slot: LoanSlot,
+        (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
         day: Day,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
@@ -271,11 +291,20 @@ impl Book {
         }
         let in_full = product.collects_in_full;
         let Some(yesterday) = day.plus_days(-1) else { return };
+        let state = self.loans.register.record(slot).compact_state();
+        let known = precalculated.and_then(|known| known.due(state, self.loans.today()));
+        debug_assert!(
+            known.is_none_or(|due| due == self.due_through(slot, yesterday)),
+            "the amount is exact"
+        );
+        if known.is_some_and(Money::is_zero) {
+            return;
+        }
         let available = self.spendable_amount(self.loans.register.account_slot(slot));
         if !available.is_positive() {
             return;
         }
-        let due = self.due_through(slot, yesterday);
+        let due = known.unwrap_or_else(|| self.due_through(slot, yesterday));
         let amount = due.min(available);
         if !amount.is_positive() || (in_full && amount < due) {
             return;
@@ -295,7 +324,14 @@ impl Book {
         };
         // The business date is the last day rolled, so advance it before collecting for a later day.
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
-        self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
+        self.prefetch_later_collection(*timestamp);
+        let collection = precalculated.and_then(|known| Some((slot, known.collection.as_ref()?)));
+        self.apply_precalculated_operation(
+            &mut operation,
+            Originator::Bank,
+            (*timestamp, prefetch),
+            collection,
+        );
     }
 
     /// Writes off a loan that has been past due for the maximum number of days that its product allows.
@@ -333,9 +369,8 @@ impl Book {
 
     /// Returns the unpaid amount of a loan that was due on or before a day.
     pub(super) fn due_through(&self, slot: LoanSlot, day: Day) -> Money {
-        if let Some(mut run) = self.loans.register.compact_loan(slot) {
-            run.advance_to(self.loans.today());
-            return run.due_through(day);
+        if let Some(loan) = self.loans.register.compact_loan(slot) {
+            return loan.due_through_as_of(day, self.loans.today());
         }
         let loan = self.loans.loan_at(slot, &self.accounts);
         let state = self.loans.life(&loan);

@@ -5,10 +5,13 @@
 //! whole group, the second the records that they point to, and the third the accounts of those records.
 //! Nothing here affects the result.
 
+use super::precalculation::PrecalculatedLoan;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
 use crate::loan::order::{LoanAction, LoanOrder, Opening};
 use crate::loan::register::{BorrowerKey, LoanSlot, customer_id_of};
-use crate::quantity::TransferId;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::quantity::{Timestamp, TransferId};
 use crate::slots::hash_of;
 
 /// The number of loans prefetched together.
@@ -45,8 +48,44 @@ impl Book {
         self.prefetch_loans(&existing.into_iter().flatten());
     }
 
+    /// Prefetches for the loans of a day-end batch that follow the one at `index`, which is processed next. The requests
+    /// are spread over the loans, because the CPU stalls if many of them miss its address translation cache at once.
+    pub(super) fn prefetch_for_day_end(
+        &self,
+        slots: &[LoanSlot],
+        batch: &[Option<PrecalculatedLoan>],
+        index: usize,
+    ) {
+        let register = &self.loans.register;
+        let ahead = |distance: usize| {
+            let last = index.saturating_add(distance);
+            let indexes = if index == 0 { 0 } else { last }..=last;
+            indexes.filter_map(|index| Some((*slots.get(index)?, batch.get(index).and_then(Option::as_ref))))
+        };
+        for (slot, known) in ahead(4) {
+            register.prefetch(slot);
+            known.inspect(|known| known.prefetch());
+        }
+        for (slot, _) in ahead(2).filter(|(_, known)| !known.is_some_and(PrecalculatedLoan::collects_nothing))
+        {
+            let record = register.record(slot);
+            self.accounts.prefetch(record.account);
+            register.prefetch_index_entry(hash_of(record.id));
+        }
+    }
+
+    /// Prefetches the index entries for the ids of the collection after the one that ends at `last`, assuming that no
+    /// other event intervenes: that of the event and its first transfer, and those of its last two transfers.
+    pub(super) fn prefetch_later_collection(&self, last: Timestamp) {
+        let id = |offset| bank_generated_transfer_id(Timestamp::new(last.get().saturating_add(offset)));
+        self.loans.register.events.prefetch_index_entry(id(1).get());
+        for offset in [1, TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
+            self.tail.prefetch_index_entries(id(offset));
+        }
+    }
+
     /// Prefetches the records and accounts of loans.
-    pub(super) fn prefetch_loans(&self, loans: &(impl Iterator<Item = LoanSlot> + Clone)) {
+    fn prefetch_loans(&self, loans: &(impl Iterator<Item = LoanSlot> + Clone)) {
         let register = &self.loans.register;
         loans.clone().for_each(|loan| register.prefetch(loan));
         loans.clone().for_each(|loan| self.accounts.prefetch(register.record(loan).account));

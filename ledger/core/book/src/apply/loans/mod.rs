@@ -4,6 +4,7 @@ mod day_end;
 mod look_ahead;
 mod payer;
 mod posting;
+mod precalculation;
 mod preview;
 mod repricing;
 mod sale;
@@ -14,11 +15,13 @@ use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::loan::codes::{CONTROL_CODE, EVENT_CODE};
 use crate::loan::command::{DECODE_INVARIANT, LoanCommand, LoanOrderDecoder, LoanReply};
+use crate::loan::compact::PrecalculatedRepayment;
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
 use crate::loan::order::{DUE, LoanAction, LoanOrder};
 use crate::loan::product::Product;
 use crate::loan::product_status::ProductStatus;
+use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
@@ -127,6 +130,17 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Outcome<LoanStatus> {
+        self.apply_precalculated_operation(operation, initiator, (timestamp, prefetch), None)
+    }
+
+    /// Applies an operation. If it is the precalculated repayment, only the arithmetic is skipped, and no check.
+    fn apply_precalculated_operation(
+        &mut self,
+        operation: &mut LoanOrder,
+        initiator: Originator,
+        (timestamp, prefetch): (Timestamp, &Prefetch),
+        precalculated: Option<(LoanSlot, &PrecalculatedRepayment)>,
+    ) -> Outcome<LoanStatus> {
         if self.microfinance.by_id.contains_key(&operation.loan_id) {
             let opens = matches!(operation.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
             let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
@@ -141,6 +155,7 @@ impl Book {
             purposes: &self.purposes,
             initiator,
             sequence: timestamp.get(),
+            precalculated,
         };
         let records = self.tail.next_number();
         match planner.plan(operation) {

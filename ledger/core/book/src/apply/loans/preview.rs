@@ -42,6 +42,7 @@ impl Book {
             purposes: &self.purposes,
             initiator: Originator::Client,
             sequence: u64::MAX,
+            precalculated: None,
         };
         let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
         let RegisterUpdate::Expanded { mut loan, .. } = plan.entry else {

@@ -37,7 +37,7 @@ pub(crate) struct CompactTerms {
     /// The allocation order of the components, for each age.
     components: [[Component; 4]; 3],
     pub(super) in_advance: InAdvance,
-    pub(super) auto_debit: bool,
+    pub(crate) auto_debit: bool,
     pub(super) classes: Classes,
     pub(super) write_off_days: Option<u16>,
 }

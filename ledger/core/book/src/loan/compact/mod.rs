@@ -17,9 +17,11 @@ mod dues;
 mod eligibility;
 mod from_lifecycle;
 mod rows;
+mod steps;
 mod summary;
 
 pub(crate) use eligibility::CompactTerms;
+pub(crate) use steps::{CompactRepayment, CompactStep, PrecalculatedRepayment};
 pub(crate) use summary::CompactSummary;
 
 use super::accrual;
@@ -123,6 +125,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the outstanding amounts of the current instalment.
+    #[inline]
     fn outstanding(&self, row: &CompactInstalment) -> Parts {
         let compact = &self.compact;
         Parts {
@@ -135,7 +138,9 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the penalty interest on a number of principal-days, rounded by the product's rule.
     fn penalty_interest(&self, days: u128) -> Money {
-        let Some(penalty_rate) = self.compact_terms.penalty_rate else { return Money::ZERO };
+        let Some(penalty_rate) = self.compact_terms.penalty_rate.filter(|_| days > 0) else {
+            return Money::ZERO;
+        };
         let rounding = &self.compact_terms.rounding;
         let exact = days.checked_mul(penalty_rate.numerator);
         let money =
@@ -223,6 +228,12 @@ impl<'a> CompactLoan<'a> {
             };
         }
         sum
+    }
+
+    /// Like [`Self::due_through`], with the penalty interest up to `today`.
+    pub(crate) fn due_through_as_of(mut self, day: Day, today: Day) -> Money {
+        self.advance_to(today);
+        self.due_through(day)
     }
 
     /// Returns the penalty interest of an instalment after the current one.

@@ -10,7 +10,7 @@ use crate::account::AccountFlags;
 use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::loan::allocation::InAdvance;
-use crate::loan::compact::CompactLoanState;
+use crate::loan::compact::{CompactLoanState, CompactRepayment, CompactStep, PrecalculatedRepayment};
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
@@ -108,6 +108,8 @@ pub(crate) struct LoanPlanner<'a> {
     pub(crate) initiator: Originator,
     /// The operation's sequence number in order of arrival.
     pub(crate) sequence: u64,
+    /// A loan's repayment that day-end has calculated ahead.
+    pub(crate) precalculated: Option<(LoanSlot, &'a PrecalculatedRepayment)>,
 }
 
 /// A rejection status, with the original timestamp if the operation was already applied.
@@ -318,9 +320,11 @@ impl LoanPlanner<'_> {
             None => None,
         };
         if let LoanAction::Repay { in_advance, .. } = &operation.act
-            && let Some((change, entry)) =
+            && let Some(CompactStep { change, compact, wakes_on, unbilled }) =
                 self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
         {
+            let target = CompactLoanTarget::Existing(slot);
+            let entry = RegisterUpdate::CompactState { target, compact, wakes_on, unbilled };
             return Ok(LoanPlan {
                 product_id: product.id,
                 change,
@@ -347,51 +351,32 @@ impl LoanPlanner<'_> {
         Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
     }
 
-    /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed,
-    /// because the repayment is backdated, exceeds the amount owed, or may settle the loan early.
+    /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed.
     fn plan_compact_repayment(
         &self,
         slot: LoanSlot,
         amount: Money,
         in_advance: Option<InAdvance>,
         (on, today): (Day, Day),
-    ) -> Result<Option<(Position, RegisterUpdate)>, Status> {
-        let Some(mut run) = self.loans.register.compact_loan(slot).filter(|run| on >= run.compact.as_of)
-        else {
-            return Ok(None);
+    ) -> Result<Option<CompactStep>, Status> {
+        let register = &self.loans.register;
+        let repayment = CompactRepayment {
+            amount,
+            in_advance,
+            on,
+            today,
+            origination_behaviour: register.agreement(slot).contract.behaviour,
+            current_behaviour: self.loans.behaviour,
         };
-        let (before, earned_before) = (run.control_account_position(), run.unbilled_accrual());
-        run.advance_to(on);
-        let origination_behaviour = self.loans.register.agreement(slot).contract.behaviour;
-        if run.is_closed() {
-            let accepts_overpayment = origination_behaviour.accepts_repayments_of_closed_loans();
-            return if accepts_overpayment { Ok(None) } else { Err(Status::LoanClosed) };
-        }
-        // The compact state cannot keep amounts in suspense once a repayment has ended the non-accrual.
-        if run.is_non_accrual() && self.loans.behaviour.suspends_income_until_paid() {
-            return Ok(None);
-        }
-        // The payoff amount is at least the principal less the interest already paid.
-        let may_settle = amount + run.compact.interest_paid >= run.compact.owed;
-        if origination_behaviour.settles_on_sufficient_repayment()
-            && may_settle
-            && amount > run.due_through(on)
+        let calculate = || register.compact_loan(slot).map_or(Ok(None), |mut loan| loan.repay(&repayment));
+        if let Some((_, known)) = self.precalculated.filter(|(own_slot, _)| *own_slot == slot)
+            && known.repayment == repayment
+            && register.record(slot).compact_state() == Some(known.before)
         {
-            return Ok(None);
+            debug_assert_eq!(calculate(), Ok(Some(known.step.clone())), "a precalculated repayment is exact");
+            return Ok(Some(known.step.clone()));
         }
-        if run.apply_repayment(amount, in_advance).is_none() {
-            return Ok(None);
-        }
-        run.advance_to(today);
-        let unbilled = (earned_before, run.unbilled_accrual());
-        let (compact, wakes_on) = (run.compact, run.next_change());
-        let entry = RegisterUpdate::CompactState {
-            target: CompactLoanTarget::Existing(slot),
-            compact,
-            wakes_on,
-            unbilled,
-        };
-        Ok(Some((run.control_account_position().since(&before), entry)))
+        calculate()
     }
 }
 

@@ -1,0 +1,104 @@
+//! The two changes that a compact loan undergoes, a repayment and the passing of days, as pure functions of its
+//! state and terms. Day-end can therefore calculate them ahead (`apply/loans/precalculation.rs`).
+
+use super::{CompactLoan, CompactLoanState};
+use crate::behaviour::Behaviour;
+use crate::cpu_cache::prefetch;
+use crate::loan::allocation::InAdvance;
+use crate::loan::control::Position;
+use crate::loan::money::Money;
+use crate::loan::status::LoanStatus;
+use crate::loan::unbilled::UnbilledAccrual;
+use fen_terms::Day;
+
+/// The effect of a change to a compact loan.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct CompactStep {
+    /// The change to the product's control accounts.
+    pub(crate) change: Position,
+    /// The loan's new state.
+    pub(crate) compact: CompactLoanState,
+    pub(crate) wakes_on: Option<Day>,
+    /// The loan's unbilled interest before and after the change.
+    pub(crate) unbilled: (UnbilledAccrual, UnbilledAccrual),
+}
+
+impl CompactStep {
+    /// Starts loading the step into the CPU cache.
+    pub(crate) fn prefetch(&self) {
+        prefetch(&self.change);
+        prefetch(&self.compact);
+    }
+}
+
+/// A repayment, with everything besides the loan that determines its effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct CompactRepayment {
+    pub(crate) amount: Money,
+    pub(crate) in_advance: Option<InAdvance>,
+    /// The value date.
+    pub(crate) on: Day,
+    /// The business date.
+    pub(crate) today: Day,
+    pub(crate) origination_behaviour: Behaviour,
+    pub(crate) current_behaviour: Behaviour,
+}
+
+/// A repayment that was calculated ahead, with the inputs for which the result holds.
+pub(crate) struct PrecalculatedRepayment {
+    pub(crate) before: CompactLoanState,
+    pub(crate) repayment: CompactRepayment,
+    pub(crate) step: CompactStep,
+}
+
+impl CompactLoan<'_> {
+    /// Applies a repayment. Returns `None` if a full fold is needed, because the repayment is backdated, exceeds the
+    /// amount owed, or may settle the loan early. The value must then be discarded.
+    pub(crate) fn repay(&mut self, repayment: &CompactRepayment) -> Result<Option<CompactStep>, LoanStatus> {
+        let CompactRepayment { amount, in_advance, on, today, origination_behaviour, current_behaviour } =
+            *repayment;
+        if on < self.compact.as_of {
+            return Ok(None);
+        }
+        let before = (self.control_account_position(), self.unbilled_accrual());
+        self.advance_to(on);
+        if self.is_closed() {
+            let accepts_overpayment = origination_behaviour.accepts_repayments_of_closed_loans();
+            return if accepts_overpayment { Ok(None) } else { Err(LoanStatus::LoanClosed) };
+        }
+        // The compact state cannot keep amounts in suspense once a repayment has ended the non-accrual.
+        if self.is_non_accrual() && current_behaviour.suspends_income_until_paid() {
+            return Ok(None);
+        }
+        // The payoff amount is at least the principal less the interest already paid.
+        let may_settle = amount + self.compact.interest_paid >= self.compact.owed;
+        if origination_behaviour.settles_on_sufficient_repayment()
+            && may_settle
+            && amount > self.due_through(on)
+        {
+            return Ok(None);
+        }
+        if self.apply_repayment(amount, in_advance).is_none() {
+            return Ok(None);
+        }
+        self.advance_to(today);
+        Ok(Some(self.step_since(before)))
+    }
+
+    /// Bills and ages the loan up to a day.
+    pub(crate) fn roll_forward(&mut self, day: Day) -> CompactStep {
+        let before = (self.control_account_position(), self.unbilled_accrual());
+        self.advance_to(day);
+        self.step_since(before)
+    }
+
+    #[inline]
+    fn step_since(&self, (position, unbilled): (Position, UnbilledAccrual)) -> CompactStep {
+        CompactStep {
+            change: self.control_account_position().since(&position),
+            compact: self.compact,
+            wakes_on: self.next_change(),
+            unbilled: (unbilled, self.unbilled_accrual()),
+        }
+    }
+}
