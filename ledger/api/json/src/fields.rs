@@ -245,6 +245,9 @@ fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, Fiel
 }
 
 fn parse_decimal_integer(digits: &str, path: &FieldPath, max: u128) -> Result<u128, FieldError> {
+    if let Some(value) = decimal_value(digits).filter(|value| *value <= max) {
+        return Ok(value);
+    }
     if digits.is_empty() {
         return Err(path.field_error("must be an integer, not an empty string"));
     }
@@ -256,10 +259,19 @@ fn parse_decimal_integer(digits: &str, path: &FieldPath, max: u128) -> Result<u1
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(path.field_error(format!("must be a decimal integer, not {}", quote_truncated(digits))));
     }
-    match digits.parse::<u128>() {
-        Ok(value) if value <= max => Ok(value),
-        Ok(_) | Err(_) => Err(path.field_error(format!("exceeds the maximum of {max}"))),
-    }
+    Err(path.field_error(format!("exceeds the maximum of {max}")))
+}
+
+/// Returns the value of one or more decimal digits, or `None` for other text or on overflow. Groups of 19 digits are
+/// added in 64 bits, which is several times as fast as [`str::parse`] for `u128`.
+fn decimal_value(digits: &str) -> Option<u128> {
+    let mut groups = digits.as_bytes().rchunks(19).rev().map(|group| {
+        let add_digit =
+            |value: u64, byte: &u8| byte.is_ascii_digit().then(|| value * 10 + u64::from(byte - b'0'));
+        group.iter().try_fold(0, add_digit).map(u128::from)
+    });
+    let first = groups.next()??;
+    groups.try_fold(first, |value, group| value.checked_mul(10_u128.pow(19))?.checked_add(group?))
 }
 
 fn parse_hex_digits(digits: &str) -> Option<u128> {
@@ -325,6 +337,16 @@ mod tests {
             ["1.0", "1e3", "\"\"", "\"1 \"", "\"+1\"", "\"max\"", "\"0x1\"", "null", "true", "[]", "{}"]
         {
             assert!(parse_test_value(invalid, parse_integer::<u64>).is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn decimal_values_equal_those_of_the_standard_library() {
+        for length in 0..60 {
+            for (fill, last) in [("9", "9"), ("0", "7"), ("3", "4"), ("1", "x"), ("1", "")] {
+                let digits = fill.repeat(length) + last;
+                assert_eq!(decimal_value(&digits), digits.parse().ok(), "{digits}");
+            }
         }
     }
 

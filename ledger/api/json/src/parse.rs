@@ -53,7 +53,13 @@ const REQUEST_VALUES_MAX: usize = 1 << 20;
 
 /// Parses exactly one value, followed only by whitespace.
 pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
-    parse_document(TextCursor { text, offset: 0, list_max: usize::MAX, values_left: usize::MAX })
+    parse_document(TextCursor {
+        text,
+        offset: 0,
+        list_max: usize::MAX,
+        values_left: usize::MAX,
+        last_field_count: 0,
+    })
 }
 
 /// Parses a client's request like [`parse`], but stops once it has more values than any command accepts. A
@@ -64,6 +70,7 @@ pub fn parse_request(text: &str) -> Result<Json<'_>, SyntaxError> {
         offset: 0,
         list_max: REQUEST_LIST_MAX,
         values_left: REQUEST_VALUES_MAX,
+        last_field_count: 0,
     })
 }
 
@@ -83,6 +90,8 @@ struct TextCursor<'a> {
     offset: usize,
     list_max: usize,
     values_left: usize,
+    /// The size of the last complete object, unless a later one has used it. The records of a batch have equal sizes.
+    last_field_count: usize,
 }
 
 impl<'a> TextCursor<'a> {
@@ -165,7 +174,7 @@ impl<'a> TextCursor<'a> {
 
     fn parse_object(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
         self.offset += 1;
-        let mut fields = Vec::new();
+        let mut fields = Vec::with_capacity(std::mem::take(&mut self.last_field_count));
         self.skip_whitespace();
         if self.consume_if_next(b'}') {
             return Ok(Json::Object(fields));
@@ -190,6 +199,7 @@ impl<'a> TextCursor<'a> {
             fields.push((name, self.parse_value(depth + 1)?));
             self.skip_whitespace();
             if self.consume_if_next(b'}') {
+                self.last_field_count = fields.len();
                 return Ok(Json::Object(fields));
             }
             if !self.consume_if_next(b',') {
