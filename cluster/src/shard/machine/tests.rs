@@ -85,3 +85,15 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
         listener.try_recv().into_iter().map(|(index, result)| (index, result.status)).collect();
     assert_eq!(outcomes, [(0, CreateTransferStatus::Created.number())]);
 }
+
+/// Nodes of release 0.3.0 would misread a compressed command, and they run up to behaviour version 5.
+#[test]
+fn compression_is_allowed_only_from_behaviour_version_6() {
+    let mut machine = empty_test_machine();
+    let allows_compression = machine.allows_compression();
+    for (index, version) in [(1, 5_u16), (2, 6)] {
+        assert!(!allows_compression.load(Ordering::Relaxed));
+        apply(&mut machine, index, steps::kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes());
+    }
+    assert!(allows_compression.load(Ordering::Relaxed));
+}
