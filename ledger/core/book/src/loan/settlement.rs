@@ -214,6 +214,7 @@ impl LoanLifecycle<'_> {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
+        let quoted_subsidy = self.quoted_subsidy_of_deferred_interest(on);
         self.end_deferral_at_settlement(on);
         for (key, refund) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
@@ -248,10 +249,22 @@ impl LoanLifecycle<'_> {
         }
         if !self.is_settled_early {
             self.fix_settled_subsidy(on);
+            self.fixed_subsidies.extend(quoted_subsidy);
         }
         self.stop_interest_on_settled(on, Money::ZERO);
         self.assign_subsidy_to_rows();
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
+    }
+
+    /// Returns the current row's key and the subsidy that the payoff amount assumes, if the row holds deferred interest
+    /// at several rates. Ending the deferral rounds that interest, which changes the weights of the rates.
+    fn quoted_subsidy_of_deferred_interest(&self, on: Day) -> Option<(u32, Money)> {
+        let index = self.current_instalment_index(on).filter(|index| self.has_earlier_rate(*index))?;
+        let row = self.rows.get(index).filter(|_| !self.rows_deferred_to(index).is_empty())?;
+        let interest = row.paid.interest + self.settlement_interest(on).1;
+        self.unearned_interest_paid(on)
+            .is_zero()
+            .then(|| (row.key, self.subsidy_on_interest(interest, index, on)))
     }
 
     /// Ends the deferral of interest. If a settlement charges the whole period, the current instalment bills the

@@ -53,7 +53,7 @@ impl CompactLoanState {
             event_behaviour: _,
             // Set only if interest follows the balance, which the compact state does not support.
             billed_before: _,
-            // The next four are set only by events that also change the terms or the rates.
+            // The next four are set only by a prepayment, a waiver, or an event that changes the terms or the rates.
             changed_periods: _,
             fixed_subsidies: _,
             subsidises_by_day: _,

@@ -46,7 +46,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns whether some of a row's interest can be subsidised at another rate than the latest.
-    pub(super) fn has_earlier_rate(&self, index: usize) -> bool {
+    pub(in crate::loan) fn has_earlier_rate(&self, index: usize) -> bool {
         if !self.subsidises_by_day {
             return false;
         }
