@@ -148,6 +148,8 @@ rules! {
     /// Fixed interest ends when a prepayment, or a payment with interest on the balance, repays the last principal,
     /// even if it is less than the settlement amount.
     ends_fixed_interest_with_principal since SIXTH;
+    /// After a charge-off, principal that is paid on or after its due date does not lower the interest of earlier days.
+    keeps_interest_after_charge_off since SIXTH;
     /// The term cannot change after an early settlement, because the settled principal would be charged
     /// again. A further draw lifts this unless the interest is fixed.
     rejects_term_changes_after_settlement since SIXTH;

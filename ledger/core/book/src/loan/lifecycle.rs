@@ -196,6 +196,8 @@ pub struct LoanLifecycle<'a> {
     pub(super) fixed_subsidies: BTreeMap<u32, Money>,
     /// Whether the subsidy follows the rate of each day instead of the latest rate.
     pub(super) subsidises_by_day: bool,
+    /// Whether a charge-off has frozen the schedule, so that late payments do not lower its interest.
+    pub(super) is_schedule_frozen: bool,
     /// The subsidised fraction of each row's `interest_settled`, by row key. See `subsidy/fraction.rs`.
     pub(super) set_aside_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
@@ -286,6 +288,7 @@ impl<'a> LoanLifecycle<'a> {
             changed_periods: ChangedPeriods::default(),
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
+            is_schedule_frozen: false,
             set_aside_subsidy_fractions: BTreeMap::new(),
             interest_marks: BTreeMap::new(),
             penalty_marks: BTreeMap::new(),

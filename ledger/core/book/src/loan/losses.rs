@@ -19,6 +19,7 @@ impl LoanLifecycle<'_> {
         }
         let credited = self.rows.iter().map(|row| row.credited).sum();
         self.charged_off = Some(ChargedOff { on, outstanding, paid, credited });
+        self.is_schedule_frozen = self.event_behaviour.keeps_interest_after_charge_off();
         self.outstanding()
     }
 

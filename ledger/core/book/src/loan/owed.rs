@@ -19,6 +19,7 @@ const ROWS_CHECKED_MAX: usize = 24;
 pub(super) struct LoanBalanceByDay {
     as_of: Option<Day>,
     interest_on: InterestOn,
+    is_schedule_frozen: bool,
     /// The days on which the balance or the rate changes, in order.
     changes: Vec<Day>,
     /// The actual balance from each day on.
@@ -61,6 +62,7 @@ impl LoanBalanceByDay {
         Self {
             as_of,
             interest_on: state.contract.interest_on,
+            is_schedule_frozen: state.is_schedule_frozen,
             changes,
             actual: cumulative_sums(state.movements.iter().map(|(day, amount)| (*day, -*amount))),
             drawn: cumulative_sums(
@@ -69,7 +71,9 @@ impl LoanBalanceByDay {
             due: rows().map(|row| row.due_on).collect(),
             positions,
             scheduled: FenwickTree::new(rows().map(Row::principal_scheduled)),
-            paid_in_advance: FenwickTree::new(rows().map(net_principal_paid)),
+            paid_in_advance: FenwickTree::new(
+                rows().map(|row| principal_paid_in_advance(row, state.is_schedule_frozen)),
+            ),
             settled: settlements.map(settlement_sums).collect(),
         }
     }
@@ -78,7 +82,7 @@ impl LoanBalanceByDay {
     pub(super) fn update(&mut self, index: usize, row: &Row) {
         if let Some(position) = self.positions.get(index) {
             self.scheduled.set(*position, row.principal_scheduled());
-            self.paid_in_advance.set(*position, net_principal_paid(row));
+            self.paid_in_advance.set(*position, principal_paid_in_advance(row, self.is_schedule_frozen));
         }
     }
 
@@ -135,9 +139,12 @@ impl LoanBalanceByDay {
     }
 }
 
-/// Returns the principal paid on a row, less any amount credited back.
-pub(super) fn net_principal_paid(row: &Row) -> Money {
-    row.principal_scheduled_paid() - row.credited_open()
+/// Returns the principal that leaves the planned balance before a row's due date: what was paid, less any amount credited
+/// back. A frozen schedule uses planned balances for past days too, so there only early payments count.
+pub(super) fn principal_paid_in_advance(row: &Row, is_schedule_frozen: bool) -> Money {
+    let paid = row.principal_scheduled_paid();
+    let paid = if is_schedule_frozen { paid.min(row.paid_early.principal).or_zero() } else { paid };
+    paid - row.credited_open()
 }
 
 /// Returns the principal of a row that an early settlement repaid. The list is sorted by row key.

@@ -301,7 +301,7 @@ impl LoanLifecycle<'_> {
         };
         let repaid = self.rows.iter().map(|row| match (row.due_on <= day, as_of) {
             (true, _) => row.principal_scheduled(),
-            (false, Some(_)) => owed::net_principal_paid(row),
+            (false, Some(_)) => owed::principal_paid_in_advance(row, self.is_schedule_frozen),
             (false, None) => settled(row.key),
         });
         drawn - repaid.sum::<Money>()

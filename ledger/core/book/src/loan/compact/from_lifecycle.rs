@@ -57,6 +57,7 @@ impl CompactLoanState {
             changed_periods: _,
             fixed_subsidies: _,
             subsidises_by_day: _,
+            is_schedule_frozen: _,
             set_aside_subsidy_fractions: _,
             interest_marks: _,
             penalty_marks: _,
