@@ -1,7 +1,10 @@
 //! A node's metrics endpoint: Prometheus counters, histograms and health gauges.
 //!
 //! Counters are updated where the events occur. Group state, such as replica lag, is read at scrape time.
-//! There is one recorder per process.
+//! There is one recorder per process. Metrics are recorded under their released names; [`aliases`] adds the
+//! standard names of those that were renamed.
+
+mod aliases;
 
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use crate::node::{NodeContext, payment_latency};
@@ -121,7 +124,7 @@ pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     );
     write_cross_shard_gauges(context, &mut gauges).await;
     super::process_metrics::write_process_metrics(&mut gauges.text);
-    gauges.text
+    aliases::with_standard_names(&gauges.text)
 }
 
 /// Writes the gauges of this node's replicas.

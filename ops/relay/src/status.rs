@@ -13,6 +13,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// feed every one or two seconds.
 const LAG_SECONDS: u64 = 5;
 
+/// The standard name and the deprecated, released name of each renamed metric. Both are exported.
+const RENAMED_METRICS: [(&str, &str); 1] = [("fen_relay_dead_letter_events", "fen_relay_set_aside_events")];
+
 /// The status of all targets of this process.
 #[derive(Default)]
 pub(crate) struct StatusRegistry {
@@ -114,19 +117,25 @@ impl StatusRegistry {
             }),
             ("fen_relay_failures_total", "counter", "Failed delivery attempts.", |target| target.failures),
             (
-                "fen_relay_set_aside_events",
+                "fen_relay_dead_letter_events",
                 "gauge",
                 "Dead-lettered events that the target did not accept.",
                 |target| target.set_aside,
             ),
         ];
         for (name, kind, help, value) in definitions {
-            let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
-            for target in &report.targets {
-                let result = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
-                debug_assert!(result.is_ok(), "writing to a string cannot fail");
+            let mut write_metric = |name: &str, help: &str| {
+                let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
+                for target in &report.targets {
+                    let result = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
+                    debug_assert!(result.is_ok(), "writing to a string cannot fail");
+                }
+                out.push_str(&lines);
+            };
+            write_metric(name, help);
+            if let Some((_, released)) = RENAMED_METRICS.iter().find(|(standard, _)| *standard == name) {
+                write_metric(released, &format!("Deprecated: use {name}"));
             }
-            out.push_str(&lines);
         }
         out
     }
@@ -209,6 +218,26 @@ impl TargetStatus {
             set_aside: state.dead_lettered,
             position: state.position.clone(),
             error: (!errors.is_empty()).then(|| errors.join("; ")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_names_of_a_renamed_metric_have_the_same_samples() {
+        let registry = StatusRegistry::default();
+        registry.register_target("shop").set_dead_lettered(3);
+        registry.register_target("kafka");
+        let page = registry.render_metrics();
+        let samples =
+            |name: &str| page.lines().filter_map(|line| line.strip_prefix(name)).collect::<Vec<_>>();
+        assert_eq!(samples("fen_relay_dead_letter_events"), ["{target=\"shop\"} 3", "{target=\"kafka\"} 0"]);
+        for (standard, released) in RENAMED_METRICS {
+            assert_eq!(samples(released), samples(standard));
+            assert!(page.contains(&format!("# HELP {released} Deprecated: use {standard}\n")), "{page}");
         }
     }
 }
