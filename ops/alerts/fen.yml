@@ -1,4 +1,10 @@
-# Prometheus alert rules. Each alert has a runbook of the same name in ops/runbooks.
+# Deprecated: use rules.yml. This file has the same Prometheus alert rules under their released names, so that existing
+# Alertmanager routes keep matching. ops/runbooks/README.md lists the old and new names.
+#
+# Load only one of the two files, or every alert fires twice. Make every change in both files.
+#
+# The expressions use the released metric names, including deprecated ones, because nodes and relays of 0.3.0 export
+# only those and the alerts must work during a rolling upgrade.
 groups:
   - name: fen
     rules:
@@ -21,21 +27,21 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "group {{ $labels.group }}: a command failed an assertion and was skipped; the caller received an error"
-          runbook: ops/runbooks/FenCommandPassedOver.md
+          runbook: ops/runbooks/FenCommandSkipped.md
       - alert: FenPeerRefused
         expr: max by (peer) (fen_peer_refused) == 1
         for: 30s
         labels: { severity: page }
         annotations:
           summary: "node {{ $labels.peer }} is rejected by its peers: check whether its disk was restored"
-          runbook: ops/runbooks/FenPeerRefused.md
+          runbook: ops/runbooks/FenPeerRejected.md
       - alert: FenMemberStopped
         expr: max by (node, group) (fen_member_stopped) == 1
         for: 30s
         labels: { severity: page }
         annotations:
           summary: "node {{ $labels.node }}: its replica of group {{ $labels.group }} has stopped itself"
-          runbook: ops/runbooks/FenMemberStopped.md
+          runbook: ops/runbooks/FenReplicaStopped.md
       - alert: FenNoLeader
         # Prometheus may not be scraping the leader, but a group that can commit must have one.
         expr: max by (group) (fen_group_leads) == 0 unless max by (group) (fen_group_can_commit) == 1
@@ -50,20 +56,20 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ if eq $labels.group "0" }}the cluster directory{{ else }}shard {{ $labels.group }}{{ end }} will lose its quorum if one more node fails'
-          runbook: ops/runbooks/FenNoSpareVoter.md
+          runbook: ops/runbooks/FenQuorumAtRisk.md
       - alert: FenMemberLags
         expr: fen_member_lag_entries > 10000
         for: 2m
         labels: { severity: ticket }
         annotations:
           summary: "node {{ $labels.member }} is {{ $value }} log entries behind in group {{ $labels.group }}"
-          runbook: ops/runbooks/FenMemberLags.md
+          runbook: ops/runbooks/FenReplicaLagging.md
       - alert: FenElectionsOften
         expr: increase(fen_group_term[10m]) > 5
         labels: { severity: ticket }
         annotations:
           summary: "group {{ $labels.group }} held {{ $value }} elections in ten minutes"
-          runbook: ops/runbooks/FenElectionsOften.md
+          runbook: ops/runbooks/FenFrequentElections.md
       - alert: FenLogWritesSlow
         expr: histogram_quantile(0.99, rate(fen_log_write_seconds_bucket[5m])) > 0.05
         for: 5m
@@ -77,13 +83,13 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} is overloaded and is rejecting client calls"
-          runbook: ops/runbooks/FenBusy.md
+          runbook: ops/runbooks/FenOverloaded.md
       - alert: FenStrangers
         expr: increase(fen_connections_refused_total{reason=~"stranger|refused|garbled|too_large"}[10m]) > 10
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} rejected {{ $value }} connections ({{ $labels.reason }})"
-          runbook: ops/runbooks/FenStrangers.md
+          runbook: ops/runbooks/FenConnectionsRejected.md
       - alert: FenDiskFills
         # Ignore the trend of the past hours once enough space has been freed.
         expr: fen_disk_free_bytes / fen_disk_bytes < 0.1 or fen_disk_free_bytes / fen_disk_bytes < 0.5 and predict_linear(fen_disk_free_bytes[6h], 86400) < 0
@@ -91,14 +97,14 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }}: the data disk will soon be full"
-          runbook: ops/runbooks/FenDiskFills.md
+          runbook: ops/runbooks/FenDiskFilling.md
       - alert: FenClockOff
         expr: abs(fen_clock_ahead_seconds) > 0.25
         for: 1m
         labels: { severity: ticket }
         annotations:
           summary: "node {{ $labels.node }}: its clock differs from most other nodes by {{ $value }} s"
-          runbook: ops/runbooks/FenClockOff.md
+          runbook: ops/runbooks/FenClockSkew.md
       - alert: FenTimeAhead
         expr: min by (group) (fen_shard_time_ahead_seconds > 0) > 1
         for: 1m
@@ -111,7 +117,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "node {{ $labels.node }}: its certificate expires in {{ $value }} days"
-          runbook: ops/runbooks/FenCertificateEnds.md
+          runbook: ops/runbooks/FenCertificateExpiring.md
       - alert: FenBackupOld
         expr: time() - max(fen_backup_timestamp_seconds) > 172800 or max(fen_backup_checked) == 0 or absent(fen_backup_timestamp_seconds)
         for: 1h
@@ -165,4 +171,4 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.target }} did not accept {{ $value }} events; they are dead-lettered until replayed"
-          runbook: ops/runbooks/FenRelaySetAside.md
+          runbook: ops/runbooks/FenRelayDeadLetters.md

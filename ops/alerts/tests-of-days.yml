@@ -1,5 +1,5 @@
 # promtool test rules ops/alerts/tests-of-days.yml: alerts that take hours to fire. Evaluating three days at ten-second intervals would take a minute.
-rule_files: [fen.yml]
+rule_files: [rules.yml]
 evaluation_interval: 10m
 
 tests:
@@ -20,12 +20,12 @@ tests:
         values: 1000x60
     alert_rule_test:
       - eval_time: 8h
-        alertname: FenDiskFills
+        alertname: FenDiskFilling
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
               summary: "a: the data disk will soon be full"
-              runbook: ops/runbooks/FenDiskFills.md
+              runbook: ops/runbooks/FenDiskFilling.md
 
   - name: the nightly backup has stopped
     interval: 1h

@@ -1,5 +1,5 @@
 # promtool test rules ops/alerts/tests.yml
-rule_files: [fen.yml]
+rule_files: [rules.yml]
 evaluation_interval: 10s
 
 tests:
@@ -86,14 +86,14 @@ tests:
         values: 0x4 1x20
     alert_rule_test:
       - eval_time: 1m
-        alertname: FenCommandPassedOver
+        alertname: FenCommandSkipped
       - eval_time: 2m
-        alertname: FenCommandPassedOver
+        alertname: FenCommandSkipped
         exp_alerts:
           - exp_labels: { severity: ticket, group: "2" }
             exp_annotations:
               summary: "group 2: a command failed an assertion and was skipped; the caller received an error"
-              runbook: ops/runbooks/FenCommandPassedOver.md
+              runbook: ops/runbooks/FenCommandSkipped.md
 
   - name: a certificate is about to expire
     interval: 1m
@@ -104,14 +104,14 @@ tests:
         values: 300x3
     alert_rule_test:
       - eval_time: 0m
-        alertname: FenCertificateEnds
+        alertname: FenCertificateExpiring
       - eval_time: 1m
-        alertname: FenCertificateEnds
+        alertname: FenCertificateExpiring
         exp_alerts:
           - exp_labels: { severity: ticket, node: "1" }
             exp_annotations:
               summary: "node 1: its certificate expires in 20 days"
-              runbook: ops/runbooks/FenCertificateEnds.md
+              runbook: ops/runbooks/FenCertificateExpiring.md
 
   - name: two peers reject a node that runs on an outdated copy of its disk
     interval: 10s
@@ -122,14 +122,14 @@ tests:
         values: _ 1x8
     alert_rule_test:
       - eval_time: 20s
-        alertname: FenPeerRefused
+        alertname: FenPeerRejected
       - eval_time: 1m
-        alertname: FenPeerRefused
+        alertname: FenPeerRejected
         exp_alerts:
           - exp_labels: { severity: page, peer: "1" }
             exp_annotations:
               summary: "node 1 is rejected by its peers: check whether its disk was restored"
-              runbook: ops/runbooks/FenPeerRefused.md
+              runbook: ops/runbooks/FenPeerRejected.md
 
   - name: shard 1 has two of three voters, and the cluster directory has all three
     interval: 10s
@@ -140,14 +140,14 @@ tests:
         values: 0x20
     alert_rule_test:
       - eval_time: 1m
-        alertname: FenNoSpareVoter
+        alertname: FenQuorumAtRisk
       - eval_time: 3m
-        alertname: FenNoSpareVoter
+        alertname: FenQuorumAtRisk
         exp_alerts:
           - exp_labels: { severity: ticket, group: "1" }
             exp_annotations:
               summary: "shard 1 will lose its quorum if one more node fails"
-              runbook: ops/runbooks/FenNoSpareVoter.md
+              runbook: ops/runbooks/FenQuorumAtRisk.md
 
   - name: a replica has stopped itself
     interval: 10s
@@ -156,12 +156,12 @@ tests:
         values: _ 1x8
     alert_rule_test:
       - eval_time: 1m
-        alertname: FenMemberStopped
+        alertname: FenReplicaStopped
         exp_alerts:
           - exp_labels: { severity: page, node: "3", group: "1" }
             exp_annotations:
               summary: "node 3: its replica of group 1 has stopped itself"
-              runbook: ops/runbooks/FenMemberStopped.md
+              runbook: ops/runbooks/FenReplicaStopped.md
 
   - name: an endpoint is down and events are later dead-lettered; the waiting relay reports neither
     interval: 1m
@@ -176,7 +176,7 @@ tests:
       - eval_time: 5m
         alertname: FenRelayBehind
       - eval_time: 5m
-        alertname: FenRelaySetAside
+        alertname: FenRelayDeadLetters
       - eval_time: 7m
         alertname: FenRelayBehind
         exp_alerts:
@@ -185,12 +185,12 @@ tests:
               summary: "shop is 421 s behind on event delivery"
               runbook: ops/runbooks/FenRelayBehind.md
       - eval_time: 7m
-        alertname: FenRelaySetAside
+        alertname: FenRelayDeadLetters
         exp_alerts:
           - exp_labels: { severity: ticket, target: shop }
             exp_annotations:
               summary: "shop did not accept 8 events; they are dead-lettered until replayed"
-              runbook: ops/runbooks/FenRelaySetAside.md
+              runbook: ops/runbooks/FenRelayDeadLetters.md
 
   - name: a short doubt ends by itself, and a later one lasts
     interval: 1m

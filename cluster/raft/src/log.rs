@@ -132,7 +132,7 @@ pub(crate) fn load_entry(reader: &WalReader, content: EntryContent) -> io::Resul
 pub(crate) fn leader_missing_entries_message(committed: u64, from: u64) -> String {
     format!(
         "this member has entries up to {committed} that are committed, and its leader lacks them from {from} on. It keeps them. Another \
-         member ran on an older copy of its disk: do not replace or wipe this node, and see the runbook FenMemberStopped"
+         member ran on an older copy of its disk: do not replace or wipe this node, and see the runbook FenReplicaStopped"
     )
 }
 

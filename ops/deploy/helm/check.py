@@ -146,6 +146,16 @@ def check_rules(texts: list[str]) -> None:
         expect(pod_template(text)["spec"]["initContainers"][0]["args"][5] == command, f"the pods run `{command}` first")
 
 
+def check_alert_names() -> None:
+    """Checks that the chart installs the released alert names unless the standard ones are selected."""
+    import yaml
+
+    for setting, file in (("", "fen.yml"), (",monitoring.standardAlertNames=true", "rules.yml")):
+        installed = documents(rendered(["--set", f"monitoring.enabled=true{setting}"]), "PrometheusRule")
+        rules = yaml.safe_load((CHART.parents[1] / "alerts" / file).read_text())
+        expect([one["spec"] for one in installed] == [rules], f"`monitoring.standardAlertNames` selects {file}")
+
+
 def ends_job(job: RENDERED, code: int) -> bool:
     """Returns whether Kubernetes stops retrying a job after this exit code."""
     rules = job.get("podFailurePolicy", {}).get("rules", [])
@@ -157,6 +167,7 @@ def check(fen: Path) -> None:
     texts = [rendered(values) for values in VALUES]
     count = sum(check_schemas(text) for text in texts)
     check_rules(texts)
+    check_alert_names()
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "node.toml"
         for resources in texts:

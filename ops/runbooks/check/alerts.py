@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Triggers every alert of `ops/alerts/fen.yml` and resolves it by its runbook: alerts.py FEN [--only NAME] [--show]
+"""Triggers every alert of `ops/alerts/rules.yml` and resolves it by its runbook: alerts.py FEN [--only NAME] [--show]
 
 A three-node cluster runs on loopback, with Prometheus and shortened alert durations (`monitoring.py`). For each alert, the
 script injects a real fault, waits until the alert fires, and runs the runbook's commands verbatim. All alerts must then
@@ -69,7 +69,7 @@ def node_is_killed(bank: Bank, page: Page) -> Iterator[None]:
     page.do("systemctl start fen", on=lost)
 
 
-@trial("FenNoSpareVoter")
+@trial("FenQuorumAtRisk")
 def one_of_three_is_down(bank: Bank, page: Page) -> Iterator[None]:
     """One more node failure would stop the cluster."""
     lost = bank.machines[3]
@@ -91,7 +91,7 @@ def two_of_three_are_down(bank: Bank, page: Page) -> Iterator[None]:
         page.do("systemctl start fen", on=machine)
 
 
-@trial("FenMemberStopped")
+@trial("FenReplicaStopped")
 def one_replica_fails(bank: Bank, page: Page) -> Iterator[None]:
     """Faulty memory: one node fails on a payment that the others apply."""
     broken = bank.machines[3]
@@ -105,7 +105,7 @@ def one_replica_fails(bank: Bank, page: Page) -> Iterator[None]:
     page.do("systemctl restart fen", on=broken)
 
 
-@trial("FenCommandPassedOver")
+@trial("FenCommandSkipped")
 def all_replicas_fail(bank: Bank, page: Page) -> Iterator[None]:
     """A bug in Fen: a payment violates an invariant."""
     for machine in bank.machines.values():
@@ -136,7 +136,7 @@ def two_disks_are_full(bank: Bank, page: Page) -> Iterator[None]:
     paying.join()
 
 
-@trial("FenDiskFills")
+@trial("FenDiskFilling")
 def disk_is_nearly_full(bank: Bank, page: Page) -> Iterator[None]:
     """Other files fill most of a node's disk."""
     machine = bank.machines[3]
@@ -146,7 +146,7 @@ def disk_is_nearly_full(bank: Bank, page: Page) -> Iterator[None]:
     machine.restore_disk_size()
 
 
-@trial("FenMemberLags")
+@trial("FenReplicaLagging")
 def replica_lags(bank: Bank, page: Page) -> Iterator[None]:
     """A paused replica falls ten thousand entries behind."""
     # A former leader's lag is unknown until it has responded to the new leader.
@@ -163,7 +163,7 @@ def replica_lags(bank: Bank, page: Page) -> Iterator[None]:
         payer.join()
 
 
-@trial("FenElectionsOften")
+@trial("FenFrequentElections")
 def machines_pause(bank: Bank, page: Page) -> Iterator[None]:
     """Repeatedly pauses the leader for longer than an election takes, as a VM snapshot does."""
     is_repaired = threading.Event()
@@ -196,7 +196,7 @@ def disk_is_slow(bank: Bank, page: Page) -> Iterator[None]:
     tracing.wait(60)
 
 
-@trial("FenStrangers")
+@trial("FenConnectionsRejected")
 def client_has_foreign_certificate(bank: Bank, page: Page) -> Iterator[None]:
     """A client keeps connecting with a certificate from another CA."""
     must("fen cluster issue --authority elsewhere --client payroll", bank.folder)
@@ -215,7 +215,7 @@ def client_has_foreign_certificate(bank: Bank, page: Page) -> Iterator[None]:
     until("the client is served", is_served.is_set)
 
 
-@trial("FenCertificateEnds")
+@trial("FenCertificateExpiring")
 def certificate_expires(bank: Bank, page: Page) -> Iterator[None]:
     """A certificate expires in ten days."""
     must("fen cluster issue --days 10 --authority bank/authority bank/node-2/node.toml", bank.folder)
@@ -223,7 +223,7 @@ def certificate_expires(bank: Bank, page: Page) -> Iterator[None]:
     page.do("fen cluster issue", places={"node-ID.toml": "bank/node-2/node.toml"})
 
 
-@trial("FenClockOff")
+@trial("FenClockSkew")
 def clock_is_skewed(bank: Bank, page: Page) -> Iterator[None]:
     """A node's clock is off by two seconds."""
     wrong = bank.machines[3]
@@ -276,7 +276,7 @@ def archive_has_a_gap(bank: Bank, page: Page) -> Iterator[None]:
     page.do("fen cluster archive")
 
 
-@trial("FenBusy")
+@trial("FenOverloaded")
 def client_exceeds_limit(bank: Bank, page: Page) -> Iterator[None]:
     """A client sends more concurrent large batches than one address is allowed, and then only one."""
     is_repaired = threading.Event()
@@ -346,7 +346,7 @@ def endpoint_is_down(bank: Bank, page: Page) -> Iterator[None]:
     stop_relay(bank, relay)
 
 
-@trial("FenRelaySetAside")
+@trial("FenRelayDeadLetters")
 def endpoint_rejects_events(bank: Bank, page: Page) -> Iterator[None]:
     """The endpoint returns errors until the relay dead-letters the event."""
     endpoint, relay = Endpoint(500), start_relay(bank, 2)
@@ -448,7 +448,7 @@ def standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
     machine.stop()
 
 
-@trial("FenPeerRefused")
+@trial("FenPeerRejected")
 def stale_disk_is_restored(bank: Bank, page: Page) -> Iterator[None]:
     """A node restarts from a disk image that is a minute old."""
     old = bank.machines[2]
@@ -533,7 +533,7 @@ def main() -> None:
             if bank is not None:
                 bank.close()
                 bank = None
-        print(f"{alert:22}{reported}", flush=True)
+        print(f"{alert:24}{reported}", flush=True)
     if bank is not None:
         bank.check()
         bank.close()

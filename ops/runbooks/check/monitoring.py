@@ -1,4 +1,4 @@
-"""Runs Prometheus with the alerts of `ops/alerts/fen.yml`, on a shortened time scale.
+"""Runs Prometheus with the alerts of `ops/alerts/rules.yml`, on a shortened time scale.
 
 `for` durations, range windows and age thresholds are divided by FACTOR. The rules are otherwise unchanged.
 """
@@ -11,13 +11,13 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-RULES = Path(__file__).resolve().parents[2] / "alerts/fen.yml"
+RULES = Path(__file__).resolve().parents[2] / "alerts/rules.yml"
 ADDRESS = "127.0.0.1:9090"
 # A node takes two seconds to report that it has no quorum.
 SCRAPE_SECONDS = 3
 FACTOR = 60
 # One of these has a window of a day, and the other needs many samples.
-FACTORS = {"FenCommandPassedOver": 3_600, "FenElectionsOften": 10}
+FACTORS = {"FenCommandSkipped": 3_600, "FenFrequentElections": 10}
 # The minimum duration after scaling, because Prometheus needs several scrapes.
 FOR_SECONDS_MIN, WINDOW_SECONDS_MIN = 10, 20
 UNITS = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
@@ -57,14 +57,14 @@ class Prometheus:
     def __init__(self, folder: Path) -> None:
         self.folder = folder / "prometheus"
         self.folder.mkdir()
-        (self.folder / "fen.yml").write_text(with_short_durations(RULES.read_text()))
+        (self.folder / "rules.yml").write_text(with_short_durations(RULES.read_text()))
         jobs = [
             {"job_name": job, "file_sd_configs": [{"files": [f"{self.folder}/{job}.json"], "refresh_interval": "1s"}]}
             for job in ("fen", "fen-interbank", "fen-relay")
         ]
         times = {"scrape_interval": f"{SCRAPE_SECONDS}s", "scrape_timeout": f"{SCRAPE_SECONDS}s", "evaluation_interval": "1s"}
         # JSON is valid YAML.
-        config = json.dumps({"global": times, "rule_files": ["fen.yml"], "scrape_configs": jobs})
+        config = json.dumps({"global": times, "rule_files": ["rules.yml"], "scrape_configs": jobs})
         (self.folder / "prometheus.yml").write_text(config)
         command = ["prometheus", f"--config.file={self.folder}/prometheus.yml", f"--storage.tsdb.path={self.folder}/data"]
         with (self.folder / "log").open("wb") as log:

@@ -19,7 +19,7 @@ const CLUSTER_VERIFY_TIMEOUT: Duration = Duration::from_mins(2);
 /// The advice printed if errors were found.
 const CLUSTER_FAILURE_ADVICE: &str = "VERIFICATION FAILED. If a replica did not respond or payments kept arriving, verify again. If a \
      replica has stopped, fen cluster status shows why: it may hold the only copy of acknowledged \
-     payments, so follow the runbook FenMemberStopped. If a running replica differs from the others, \
+     payments, so follow the runbook FenReplicaStopped. If a running replica differs from the others, \
      keep its disk and replace the node: fen cluster replace-node.";
 
 /// The advice printed if cross-shard transfers are booked on only one side.
