@@ -182,7 +182,7 @@ impl CaDirectory {
         }
         let generated =
             request.is_none().then(|| fen_access::issue::generate_key_and_csr(principal)).transpose();
-        let generated = generated.map_err(CertificateError::Rejected)?;
+        let generated = generated.map_err(|error| CertificateError::Rejected(error.to_string()))?;
         let csr = request.or_else(|| generated.as_ref().map(|(_, csr)| csr.as_str())).unwrap_or_default();
         let text = self.authority.sign_request(csr, (&principal.to_string(), &principal.uri()), days)?;
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(file_error(dir))?;

@@ -65,7 +65,7 @@ mod tokens;
 pub use balancer::BalancerConfig;
 pub use tokens::TokensConfig;
 
-use crate::error::NodeError;
+use crate::error::{ConfigError, NodeError};
 use fen_access::audit::AuditFileLimits;
 use fen_api::{ClientSecurity, wire};
 use fen_net::{ClusterId, NodeId, PemBundle};
@@ -298,8 +298,12 @@ impl Default for ClientLimits {
 /// # Errors
 /// Returns an error if the file cannot be read or is invalid.
 pub fn read_node_entry(file: &Path) -> Result<wire::Node, NodeError> {
-    let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
+    let config_error = |reason| NodeError::Config { file: file.display().to_string(), reason };
     Config::read(file)?.node_entry().map_err(config_error)
+}
+
+fn check_range(key: &'static str, value: u64, min: u64, max: u64) -> Result<(), ConfigError> {
+    if (min..=max).contains(&value) { Ok(()) } else { Err(ConfigError::OutOfRange { key, value, min, max }) }
 }
 
 fn has_port(address: &str) -> bool {
@@ -342,9 +346,9 @@ impl Config {
 
     /// Reads a configuration file. Relative paths are resolved against the file's directory.
     pub fn read(file: &Path) -> Result<Self, NodeError> {
-        let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
-        let text = read_document_file(file).map_err(|error| config_error(error.to_string()))?;
-        let mut config: Self = from_toml(&text).map_err(|error| config_error(format_parse_error(&error)))?;
+        let config_error = |reason| NodeError::Config { file: file.display().to_string(), reason };
+        let text = read_document_file(file).map_err(|error| config_error(ConfigError::Read(error)))?;
+        let mut config: Self = from_toml(&text).map_err(|error| config_error(ConfigError::Parse(error)))?;
         let dir = file.parent().unwrap_or(Path::new(""));
         config.data = dir.join(&config.data);
         let security = &mut config.security;
@@ -362,44 +366,31 @@ impl Config {
         Ok(config)
     }
 
-    fn validate(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), ConfigError> {
         self.cluster_id()?;
         if self.node == 0 {
-            return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
+            return Err(ConfigError::ZeroNodeId);
         }
         if self.watch_address.is_some_and(|address| !address.ip().is_loopback()) {
-            return Err("watch_address: allowed on loopback addresses only".to_owned());
+            return Err(ConfigError::NotLoopback { key: "watch_address" });
         }
         if self.clients.console_address.is_some_and(|address| !address.ip().is_loopback()) {
-            return Err("clients.console_address: allowed on loopback addresses only".to_owned());
+            return Err(ConfigError::NotLoopback { key: "clients.console_address" });
         }
-        if !(4..=4_096).contains(&self.limits.segment_mb) {
-            return Err(format!(
-                "limits.segment_mb: {} is out of range; it must be 4 to 4096",
-                self.limits.segment_mb
-            ));
-        }
-        if !(1..=AUDIT_GB_MAX).contains(&self.audit.kept_gb) {
-            return Err(format!(
-                "audit.kept_gb: {} is out of range; it must be 1 to {AUDIT_GB_MAX}",
-                self.audit.kept_gb
-            ));
-        }
+        check_range("limits.segment_mb", self.limits.segment_mb, 4, 4_096)?;
+        check_range("audit.kept_gb", self.audit.kept_gb, 1, AUDIT_GB_MAX)?;
         let clients = &self.clients;
         if clients.connections_max == 0
             || clients.unfinished_mb < REQUEST_MB_MAX
             || clients.request_seconds == 0
         {
-            return Err(format!(
-                "clients: connections_max and request_seconds must be at least 1, and unfinished_mb \
-                 at least {REQUEST_MB_MAX}, the maximum request size"
-            ));
+            return Err(ConfigError::ClientLimitsTooLow { request_mb_max: REQUEST_MB_MAX });
         }
         self.check_advertised()?;
         self.zone.as_deref().map_or(Ok(()), balancer::check_zone)?;
         self.balancer.validate()?;
         if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.every_seconds)) {
-            return Err("archive.every_seconds: must be 1 to 60".to_owned());
+            return Err(ConfigError::ArchiveInterval);
         }
         let security = &self.security;
         let files = [&security.authority, &security.certificate, &security.key];
@@ -407,27 +398,19 @@ impl Config {
         match (security.plaintext, file_count) {
             (true, 0) => {
                 let loopback = self.peer_address.ip().is_loopback() && self.client_address.ip().is_loopback();
-                if loopback {
-                    Ok(())
-                } else {
-                    Err("security.plaintext: allowed on loopback addresses only".to_owned())
-                }
+                if loopback { Ok(()) } else { Err(ConfigError::NotLoopback { key: "security.plaintext" }) }
             }
             (false, 3) => Ok(()),
-            (true, _) => Err("security: either plaintext or certificates, not both".to_owned()),
-            (false, _) => {
-                Err("security: all three of authority, certificate and key are required".to_owned())
-            }
+            (true, _) => Err(ConfigError::PlaintextWithCertificates),
+            (false, _) => Err(ConfigError::IncompleteCertificates),
         }
     }
 
-    fn check_advertised(&self) -> Result<(), String> {
+    fn check_advertised(&self) -> Result<(), ConfigError> {
         let AdvertiseConfig { peer, client } = &self.advertise;
         for (key, address) in [("peer", peer), ("client", client)] {
             if let Some(address) = address.as_ref().filter(|address| !has_port(address)) {
-                return Err(format!(
-                    "advertise.{key}: '{address}' is not a host and port, such as node-1.bank:7101"
-                ));
+                return Err(ConfigError::InvalidAdvertisedAddress { key, address: address.clone() });
             }
         }
         Ok(())
@@ -438,14 +421,13 @@ impl Config {
     /// # Errors
     /// Returns an error if the node listens on a wildcard address and has no corresponding advertised
     /// address.
-    pub fn node_entry(&self) -> Result<wire::Node, String> {
+    pub fn node_entry(&self) -> Result<wire::Node, ConfigError> {
         let reachable_address =
-            |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
+            |advertised: &Option<String>, listen_address: SocketAddr, key: &'static str| match advertised {
                 Some(address) => Ok(address.clone()),
-                None if listen_address.ip().is_unspecified() => Err(format!(
-                    "{key}_address: {listen_address} is a wildcard address; set advertise.{key} to the \
-                 address at which others reach this node"
-                )),
+                None if listen_address.ip().is_unspecified() => {
+                    Err(ConfigError::WildcardAddress { key, address: listen_address })
+                }
                 None => Ok(listen_address.to_string()),
             };
         Ok(wire::Node {
@@ -456,10 +438,10 @@ impl Config {
     }
 
     /// Parses the cluster id.
-    pub fn cluster_id(&self) -> Result<ClusterId, String> {
+    pub fn cluster_id(&self) -> Result<ClusterId, ConfigError> {
         let id =
             u128::from_str_radix(&self.cluster, 16).ok().filter(|id| *id != 0 && self.cluster.len() <= 32);
-        id.map(ClusterId).ok_or_else(|| "cluster: up to 32 hex digits, not all zero".to_owned())
+        id.map(ClusterId).ok_or(ConfigError::InvalidClusterId)
     }
 
     /// Returns the node id.
@@ -502,41 +484,9 @@ impl Config {
 fn read_pem(path: &Path) -> Result<String, NodeError> {
     let config_error = |error: std::io::Error| NodeError::Config {
         file: path.display().to_string(),
-        reason: error.to_string(),
+        reason: ConfigError::Read(error),
     };
     std::fs::read_to_string(path).map_err(config_error)
-}
-
-/// Formats a parse error, suggesting the closest valid key if one is misspelt.
-fn format_parse_error(message: &str) -> String {
-    let message = message.trim_end();
-    let quoted = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>();
-    let Some(line) = message.lines().find(|line| line.contains("unknown field")) else {
-        return message.to_owned();
-    };
-    let names = quoted(line);
-    let Some((unknown_key, valid_keys)) = names.split_first() else { return message.to_owned() };
-    let nearest = valid_keys.iter().min_by_key(|name| edit_distance(unknown_key, name));
-    match nearest.filter(|name| edit_distance(unknown_key, name) <= name.len().div_ceil(2)) {
-        Some(nearest) => format!("{message}; did you mean `{nearest}`?"),
-        None => message.to_owned(),
-    }
-}
-
-/// Returns the Levenshtein distance between two words.
-fn edit_distance(source: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (row_index, character) in source.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = row_index + 1;
-        for (column, target) in other.iter().enumerate() {
-            let substitution = diagonal + usize::from(character != *target);
-            diagonal = row[column + 1];
-            row[column + 1] = substitution.min(row[column] + 1).min(diagonal + 1);
-        }
-    }
-    row[other.len()]
 }
 
 impl PemCredentials {

@@ -6,6 +6,7 @@
 //! The log and the profiler belong to the process. The program that runs the node provides them.
 
 use crate::config::Config;
+use crate::error::BoxError;
 use serde_json::{Map, Value, json};
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -54,7 +55,7 @@ const UNREDACTED_CONFIG_KEYS: [&str; 10] = [
 ];
 
 /// Samples the process's stacks for a duration and returns them in the folded format.
-pub type Profiler = fn(Duration) -> Result<String, String>;
+pub type Profiler = fn(Duration) -> Result<String, BoxError>;
 
 static PROFILER: OnceLock<Profiler> = OnceLock::new();
 static LOG: Mutex<VecDeque<String>> = Mutex::new(VecDeque::new());

@@ -16,6 +16,7 @@ mod change_authorisation;
 pub(crate) mod command_content;
 mod daily_limits;
 mod description;
+mod error;
 mod followed_split;
 mod initialisation;
 mod machine;

@@ -21,6 +21,7 @@ mod compression;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_book::command::kind::PULSE;
 use fen_raft::ENTRY_BATCH_BYTES_MAX;
+use thiserror::Error;
 
 const ENTRY_BATCH_VERSION: u16 = 1;
 /// The version of an entry replicated from the primary site.
@@ -32,6 +33,32 @@ const HEADER_BYTES: usize = 16;
 pub const COMMANDS_PER_ENTRY_MAX: usize = 1_024;
 /// The maximum body size of a command that has an entry batch to itself.
 pub const BODY_BYTES_MAX: usize = ENTRY_BATCH_BYTES_MAX - 2 * HEADER_BYTES;
+
+/// The reason why an entry batch cannot be decoded.
+#[derive(PartialEq, Eq, Debug, Error)]
+pub enum EntryBatchError {
+    /// The bytes are shorter than the header.
+    #[error("entry batch has no header")]
+    MissingHeader,
+    /// This release cannot read commands from an entry batch of this version.
+    #[error("entry batch has version {0}; this release supports up to {REPLICATION_END_VERSION}")]
+    UnsupportedVersion(u16),
+    /// The bytes end in a command's header.
+    #[error("entry batch is truncated in a command header")]
+    TruncatedHeader,
+    /// The bytes end in a command's body.
+    #[error("entry batch is truncated in a command body")]
+    TruncatedBody,
+    /// Bytes follow the last command.
+    #[error("entry batch has trailing bytes after its last command")]
+    TrailingBytes,
+    /// The decompressed commands would exceed the size limit.
+    #[error("entry batch exceeds its size limit")]
+    TooLarge,
+    /// A command cannot be decompressed.
+    #[error("entry batch has a corrupt compressed command")]
+    CorruptCompression,
+}
 
 /// A command as stored in the log: its kind number and its records.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -172,16 +199,16 @@ pub fn is_idle(entry_batch: &[u8]) -> bool {
         && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
 }
 
-/// Decodes the commands of an entry batch. The error describes why the bytes are invalid.
-pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
+/// Decodes the commands of an entry batch.
+pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, EntryBatchError> {
     let mut bytes_left = ENTRY_BATCH_BYTES_MAX;
     let decompress = |StoredCommand { kind, body, original_bytes }| {
         if original_bytes == 0 {
             return Ok(PackedCommand { kind, body });
         }
-        bytes_left = bytes_left.checked_sub(original_bytes).ok_or("entry batch exceeds its size limit")?;
+        bytes_left = bytes_left.checked_sub(original_bytes).ok_or(EntryBatchError::TooLarge)?;
         let body = compression::decompress(&body, original_bytes);
-        Ok(PackedCommand { kind, body: body.ok_or("entry batch has a corrupt compressed command")?.into() })
+        Ok(PackedCommand { kind, body: body.ok_or(EntryBatchError::CorruptCompression)?.into() })
     };
     stored_commands(entry_batch)?.into_iter().map(decompress).collect()
 }
@@ -196,21 +223,19 @@ pub(crate) struct StoredCommand {
 }
 
 /// Like [`unpack_entry_batch`], without decompressing anything.
-pub(crate) fn stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, String> {
+pub(crate) fn stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, EntryBatchError> {
     if entry_batch.len() < HEADER_BYTES {
-        return Err("entry batch has no header".to_owned());
+        return Err(EntryBatchError::MissingHeader);
     }
     let (version, count) = (entry_batch.get_u16_le(), entry_batch.get_u16_le());
     entry_batch.advance(HEADER_BYTES - 4);
     if ![ENTRY_BATCH_VERSION, FOLLOWED_ENTRY_VERSION].contains(&version) {
-        return Err(format!(
-            "entry batch has version {version}; this release supports up to {REPLICATION_END_VERSION}"
-        ));
+        return Err(EntryBatchError::UnsupportedVersion(version));
     }
     let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_PER_ENTRY_MAX));
     for _command in 0..count {
         if entry_batch.len() < HEADER_BYTES {
-            return Err("entry batch is truncated in a command header".to_owned());
+            return Err(EntryBatchError::TruncatedHeader);
         }
         let kind = entry_batch.get_u16_le();
         entry_batch.advance(2);
@@ -220,15 +245,11 @@ pub(crate) fn stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredComman
         let padded_length = length
             .checked_next_multiple_of(HEADER_BYTES)
             .filter(|padded_length| *padded_length <= entry_batch.len());
-        let padded_length = padded_length.ok_or("entry batch is truncated in a command body")?;
+        let padded_length = padded_length.ok_or(EntryBatchError::TruncatedBody)?;
         let body = entry_batch.split_to(padded_length).slice(..length);
         commands.push(StoredCommand { kind, body, original_bytes });
     }
-    if entry_batch.is_empty() {
-        Ok(commands)
-    } else {
-        Err("entry batch has trailing bytes after its last command".to_owned())
-    }
+    if entry_batch.is_empty() { Ok(commands) } else { Err(EntryBatchError::TrailingBytes) }
 }
 
 /// Appends one command's response to the responses of an entry batch.

@@ -4,7 +4,7 @@
 
 use crate::clock::{ProposalClock, SystemClock};
 use crate::config::{ArchiveConfig, Config};
-use crate::error::NodeError;
+use crate::error::{ConfigError, NodeError};
 use fen_net::{ReleaseVersions, TcpTransport, Transport};
 use fen_raft::{EntryBatch, Executor, LogPosition};
 use fen_store::disk::{Disk, RealDisk};
@@ -57,9 +57,9 @@ pub struct NodeEnvironment {
 }
 
 fn open_archive(archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
-    fen_objects::open_archive(&archive.directory).map_err(|error| NodeError::Config {
+    fen_objects::open_archive(&archive.directory).map_err(|source| NodeError::Config {
         file: "configuration".to_owned(),
-        reason: format!("archive.directory: {}: {error}", archive.directory.display()),
+        reason: ConfigError::ArchiveDirectory { directory: archive.directory.clone(), source },
     })
 }
 

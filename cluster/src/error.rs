@@ -1,12 +1,20 @@
 //! Errors of a node.
 
+mod config;
+
+pub use config::ConfigError;
+
 use axum::http::{HeaderMap, HeaderValue};
 use fen_api::ErrorCode;
 use fen_net::{NetError, NodeId};
 use fen_raft::{GroupError, GroupId};
 use fen_store::wal::WalError;
+use std::fmt::Display;
 use std::io;
 use thiserror::Error;
+
+/// An error of another crate whose type the node does not inspect.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// An error returned to a client.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -51,6 +59,11 @@ pub enum ServeError {
 }
 
 impl ServeError {
+    /// Rejects a request with the message of an error.
+    pub(crate) fn rejected(reason: impl Display) -> Self {
+        Self::Rejected(reason.to_string())
+    }
+
     /// Returns the stable code that clients receive. `docs/reference/error-codes.md` lists the codes.
     pub const fn code(&self) -> ErrorCode {
         match self {
@@ -138,7 +151,7 @@ pub enum NodeError {
         /// The configuration file.
         file: String,
         /// The invalid key and how to fix it.
-        reason: String,
+        reason: ConfigError,
     },
     /// The data directory cannot be used.
     #[error("data directory: {0}")]

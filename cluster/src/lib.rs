@@ -40,7 +40,7 @@ pub mod traces;
 
 pub use config::{ArchiveConfig, Config, NodeResourceLimits, PemCredentials, SecurityConfig, TimingConfig};
 pub use environment::{ClientListener, NodeEnvironment};
-pub use error::{NodeError, ServeError};
+pub use error::{ConfigError, NodeError, ServeError};
 pub use fen_book::home as route;
 pub use node::backup;
 pub use server::Node;

@@ -44,6 +44,13 @@ static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 /// number of CPUs.
 const WORKER_THREADS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
+#[derive(Debug, Error)]
+#[error("port {port} plus offset {offset} is out of range")]
+struct PortOutOfRange {
+    port: u16,
+    offset: u16,
+}
+
 /// An error in setting up, starting or bootstrapping a local cluster.
 #[derive(Debug, Error)]
 pub enum LocalError {
@@ -165,7 +172,8 @@ impl LocalClusterLayout {
             ca.issue_client("client", directory, CERTIFICATE_DAYS)?;
         }
         for (index, file) in (0..self.nodes).zip(&files) {
-            let config = self.build_node_config(index, &cluster).map_err(io_error)?;
+            let config =
+                self.build_node_config(index, &cluster).map_err(|error| io_error(error.to_string()))?;
             let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
             write_private(file, &text).map_err(|error| io_error(error.to_string()))?;
             if let Some(ca) = &ca {
@@ -175,7 +183,7 @@ impl LocalClusterLayout {
         Ok(files)
     }
 
-    fn build_node_config(self, index: u16, cluster: &str) -> Result<Config, String> {
+    fn build_node_config(self, index: u16, cluster: &str) -> Result<Config, PortOutOfRange> {
         let node = u64::from(index) + 1;
         let security = if self.is_plaintext {
             SecurityConfig { plaintext: true, ..SecurityConfig::default() }
@@ -209,12 +217,9 @@ impl LocalClusterLayout {
         })
     }
 
-    fn node_socket_address(self, index: u16, port_offset: u16) -> Result<SocketAddr, String> {
+    fn node_socket_address(self, index: u16, port_offset: u16) -> Result<SocketAddr, PortOutOfRange> {
         let offset = port_offset + index;
-        let port = self
-            .port
-            .checked_add(offset)
-            .ok_or_else(|| format!("port {} plus offset {offset} is out of range", self.port))?;
+        let port = self.port.checked_add(offset).ok_or(PortOutOfRange { port: self.port, offset })?;
         Ok(SocketAddr::from((self.node_ip_address(index), port)))
     }
 }

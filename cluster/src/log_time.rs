@@ -39,7 +39,7 @@ impl LogTime {
 
     /// Returns the log time for an entry that is proposed at wall-clock time `now`.
     pub(crate) fn next(&self, now: u64) -> u64 {
-        #[cfg(feature = "planted")]
+        #[cfg(feature = "mutations")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::LogTimeOfClock) {
             return now;
         }

@@ -289,12 +289,12 @@ impl NodeContext {
     pub async fn rebalance_plan(&self, deadline: Instant) -> Result<wire::RebalancePlan, ServeError> {
         self.check_has_balancer()?;
         let response = self.router.request_directory(&PeerRequest::RebalancePlan, deadline).await?;
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+        peer_request::decode_message(response)
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state.
     pub async fn remaining_plan_steps(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
         let response = self.router.request_directory(&PeerRequest::Plan, deadline).await?;
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+        peer_request::decode_message(response)
     }
 }

@@ -4,8 +4,10 @@
 //! between nodes.
 
 pub mod cut;
+mod error;
 mod reads;
 
+pub use error::PeerRequestError;
 pub use reads::ShardQuery;
 
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};
@@ -257,9 +259,9 @@ impl PeerRequest {
     }
 
     /// Decodes a request.
-    pub fn decode(mut bytes: Bytes) -> Result<Self, String> {
+    pub fn decode(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
         if bytes.is_empty() {
-            return Err("empty request".to_owned());
+            return Err(PeerRequestError::Empty);
         }
         match bytes.get_u8() {
             1 if bytes.len() >= 2 => {
@@ -271,15 +273,17 @@ impl PeerRequest {
             REBALANCE_PLAN_TAG => Ok(Self::RebalancePlan),
             4 => Ok(Self::ReadIndex),
             5 => Ok(Self::Membership(MembershipRequest::Status)),
-            6 => decode_message(bytes).map(MembershipRequest::AddLearner).map(Self::Membership),
-            7 => decode_message(bytes).map(MembershipRequest::SetVoters).map(Self::Membership),
-            8 => decode_message(bytes).map(MembershipRequest::TransferLeadership).map(Self::Membership),
-            9 => decode_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
+            6 => decode_request_message(bytes).map(MembershipRequest::AddLearner).map(Self::Membership),
+            7 => decode_request_message(bytes).map(MembershipRequest::SetVoters).map(Self::Membership),
+            8 => {
+                decode_request_message(bytes).map(MembershipRequest::TransferLeadership).map(Self::Membership)
+            }
+            9 => decode_request_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
             10 => Ok(Self::CrossShard(bytes)),
             20 => Ok(Self::Batch(bytes)),
-            21 => decode_message(bytes).map(Self::Batches),
-            22 => decode_message(bytes).map(Self::StandingInstructions),
-            23 => decode_message(bytes).map(Self::Snapshot),
+            21 => decode_request_message(bytes).map(Self::Batches),
+            22 => decode_request_message(bytes).map(Self::StandingInstructions),
+            23 => decode_request_message(bytes).map(Self::Snapshot),
             24 => Ok(Self::Release),
             25 => Ok(Self::HostsShard),
             31 => Ok(Self::Report),
@@ -290,26 +294,26 @@ impl PeerRequest {
                 let grants_version = bytes.get_u32_le();
                 let length = usize::from(bytes.get_u8());
                 if bytes.len() <= length {
-                    return Err("truncated request".to_owned());
+                    return Err(PeerRequestError::Truncated);
                 }
                 let caller = bytes.split_to(length);
-                let caller = std::str::from_utf8(&caller).map_err(|error| error.to_string())?;
+                let caller = std::str::from_utf8(&caller)?;
                 let request = Self::decode(bytes)?;
                 if matches!(request, Self::OnBehalfOf(..)) {
-                    return Err("a request cannot have more than one caller".to_owned());
+                    return Err(PeerRequestError::NestedCaller);
                 }
                 Ok(Self::OnBehalfOf(
                     CallerContext { caller: Arc::from(caller), grants_version },
                     Box::new(request),
                 ))
             }
-            27 => decode_message(bytes).map(RemittanceTextsRequest::Store).map(Self::Texts),
-            28 => decode_message(bytes).map(RemittanceTextsRequest::Read).map(Self::Texts),
-            29 => decode_message(bytes).map(RemittanceTextsRequest::List).map(Self::Texts),
-            30 => decode_message(bytes).map(RemittanceTextsRequest::Erase).map(Self::Texts),
+            27 => decode_request_message(bytes).map(RemittanceTextsRequest::Store).map(Self::Texts),
+            28 => decode_request_message(bytes).map(RemittanceTextsRequest::Read).map(Self::Texts),
+            29 => decode_request_message(bytes).map(RemittanceTextsRequest::List).map(Self::Texts),
+            30 => decode_request_message(bytes).map(RemittanceTextsRequest::Erase).map(Self::Texts),
             35 => {
-                let (digest, after) = bytes.split_first_chunk().ok_or("request is missing its digest")?;
-                let after = std::str::from_utf8(after).map_err(|error| error.to_string())?;
+                let (digest, after) = bytes.split_first_chunk().ok_or(PeerRequestError::MissingDigest)?;
+                let after = std::str::from_utf8(after)?;
                 Ok(Self::Texts(RemittanceTextsRequest::Names(*digest, after.to_owned())))
             }
             STALE_READ_TAG if !bytes.is_empty() => {
@@ -330,9 +334,13 @@ fn put_tagged_message(bytes: &mut BytesMut, tag: u8, message: &impl Message) {
     message.encode(bytes).expect("a growable buffer cannot run out of capacity");
 }
 
-/// Decodes a protobuf message.
-pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, String> {
-    M::decode(bytes).map_err(|error| error.to_string())
+fn decode_request_message<M: Message + Default>(bytes: Bytes) -> Result<M, PeerRequestError> {
+    Ok(M::decode(bytes)?)
+}
+
+/// Decodes the protobuf message in a response. A malformed one counts as no response.
+pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, ServeError> {
+    M::decode(bytes).map_err(|error| ServeError::Unavailable(error.to_string()))
 }
 
 /// Encodes a response or error.

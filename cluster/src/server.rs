@@ -115,9 +115,9 @@ impl Node {
     }
 
     async fn open(environment: NodeEnvironment, config: Config) -> Result<Self, NodeError> {
-        #[cfg(feature = "planted-failures")]
+        #[cfg(feature = "fault-injection")]
         failed_commands::inject_failures();
-        let error = |reason: String| NodeError::Config { file: "configuration".to_owned(), reason };
+        let error = |reason| NodeError::Config { file: "configuration".to_owned(), reason };
         let cluster = config.cluster_id().map_err(error)?;
         let node = config.node_id();
         let credentials = config.read_tls_credentials()?.map(Credentials::new).transpose()?;
@@ -542,7 +542,7 @@ impl ShardStarter {
             .with_log_time(log_time);
         let failures = self.router.failures().for_shard(shard.group);
         let machine = machine.with_failures(failures.clone());
-        let published = (machine.next_expiry(), machine.allows_compression());
+        let hints = machine.proposer_hints();
         let tracker = machine.shared_cross_shard_outcomes();
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
         self.groups.add(group.clone());
@@ -559,8 +559,8 @@ impl ShardStarter {
         let lookup = self.environment.indexes.as_ref().map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
         let files = (self.log_writer.disk_space().clone(), lookup);
-        let proposer = Proposer::start(group, published, tracker.clone(), node_environment, files)
-            .with_failures(failures);
+        let proposer =
+            Proposer::start(group, hints, tracker.clone(), node_environment, files).with_failures(failures);
         self.router.start_serving_shard(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
         tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));

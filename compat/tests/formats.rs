@@ -114,7 +114,7 @@ fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
             RecoveredFrame::Entry(entry) => wal.append(&entry).unwrap(),
             RecoveredFrame::Control(control) => wal.append_control(&control).unwrap(),
         };
-        wal.commit().map_err(|error| error.to_string())
+        wal.commit().map_err(Into::into)
     };
     Wal::open(Arc::clone(disk), directory, &options, SegmentNumber::FIRST, &mut copy).unwrap();
     drop(wal);

@@ -104,6 +104,17 @@ fn in_flight_reservations(book: &Book) -> BTreeMap<AccountSlot, [Amount; 2]> {
     sums
 }
 
+/// A transfer that cannot be added to the recomputed balances.
+#[derive(Debug, thiserror::Error)]
+enum RecountError {
+    #[error("a balance overflows 128 bits")]
+    Overflow,
+    #[error("it ends a reservation that is not open")]
+    UnknownReservation,
+    #[error("it releases more than is reserved")]
+    OverReleased,
+}
+
 impl Audit {
     /// Records a problem, up to a maximum of 1,000.
     fn record_error(&mut self, message: String) {
@@ -247,8 +258,8 @@ impl BalanceRecount {
             }
             self.last_transfer_timestamp = record.timestamp.get();
         }
-        if let Err(message) = self.add_to_balances(record, [debit, credit]) {
-            self.record_error(format!("transfer {} (pending {}): {message}", record.id, record.pending_id));
+        if let Err(error) = self.add_to_balances(record, [debit, credit]) {
+            self.record_error(format!("transfer {} (pending {}): {error}", record.id, record.pending_id));
         }
     }
 
@@ -256,23 +267,20 @@ impl BalanceRecount {
         &mut self,
         record: &Transfer,
         [debit, credit]: [AccountSlot; 2],
-    ) -> Result<(), &'static str> {
-        const OVERFLOW_MESSAGE: &str = "a balance overflows 128 bits";
-        const UNKNOWN_RESERVATION_MESSAGE: &str = "it ends a reservation that is not open";
-        const OVER_RELEASED: &str = "it releases more than is reserved";
+    ) -> Result<(), RecountError> {
         let plus = |balance: &mut Amount, amount: Amount| match balance.checked_add(amount) {
             Some(sum) => {
                 *balance = sum;
                 Ok(())
             }
-            None => Err(OVERFLOW_MESSAGE),
+            None => Err(RecountError::Overflow),
         };
         let minus = |balance: &mut Amount, amount: Amount| match balance.checked_sub(amount) {
             Some(rest) => {
                 *balance = rest;
                 Ok(())
             }
-            None => Err(OVER_RELEASED),
+            None => Err(RecountError::OverReleased),
         };
         if record.flags.contains(TransferFlags::PENDING) {
             self.open.insert(record.id, record.amount);
@@ -282,7 +290,7 @@ impl BalanceRecount {
         if !record.ended_id().is_zero() {
             let Some(reserved) = self.open.remove(&record.pending_id) else {
                 if self.lost.is_empty() {
-                    return Err(UNKNOWN_RESERVATION_MESSAGE);
+                    return Err(RecountError::UnknownReservation);
                 }
                 // The reserved amount is in a lost record.
                 self.uncertain.extend([debit, credit]);

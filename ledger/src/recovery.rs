@@ -18,7 +18,7 @@ use fen_book::{Chunk, Command, Reply};
 use fen_store::checkpoint::{CheckpointError, PageStore};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
-use fen_store::wal::{LogIndex, RecoveredFrame, SegmentNumber, Wal, WalEntry, WalOptions};
+use fen_store::wal::{LogIndex, RecoveredFrame, SegmentNumber, VisitError, Wal, WalEntry, WalOptions};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -107,9 +107,9 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
         let mut replay = LogReplay::of(shard, &recoverer.skipped, suspect);
         let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
         let opened = catch_unwind(AssertUnwindSafe(|| {
-            let mut visit = |_, found: RecoveredFrame<'_>| -> Result<(), String> {
+            let mut visit = |_, found: RecoveredFrame<'_>| -> Result<(), VisitError> {
                 replay.replay_frame(&found)?;
-                seal_now(&mut replay.shard).map_err(|error| error.to_string())
+                Ok(seal_now(&mut replay.shard)?)
             };
             Wal::open(Arc::clone(disk), Path::new(LOG_DIRECTORY), &recoverer.wal_options(), from, &mut visit)
         }));
@@ -151,7 +151,7 @@ impl Recoverer {
             let mut unsealed = Vec::new();
             let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
             let read = catch_unwind(AssertUnwindSafe(|| {
-                let mut visit = |found: RecoveredFrame<'_>| -> Result<bool, String> {
+                let mut visit = |found: RecoveredFrame<'_>| -> Result<bool, VisitError> {
                     replay.replay_frame(&found)?;
                     unsealed.extend(evict_sealed_chunks(&mut replay.shard));
                     Ok(replay.shard.applied() < entry)
@@ -186,6 +186,18 @@ impl Recoverer {
         self.skipped.add(failed.with_failure(reason, task))?;
         Ok(None)
     }
+}
+
+/// A log entry that cannot be replayed.
+#[derive(Debug, thiserror::Error)]
+enum ReplayError {
+    #[error("entry {index} follows entry {applied}")]
+    Gap { index: u64, applied: u64 },
+    /// [`Command::of_log`] rejected the entry. Its released signature returns the reason as text.
+    #[error("{reason}")]
+    Undecodable { reason: String },
+    #[error(transparent)]
+    Apply(#[from] LedgerError),
 }
 
 /// The state of a log replay on top of a checkpoint.
@@ -225,23 +237,24 @@ impl<'a> LogReplay<'a> {
     }
 
     /// Applies an entry unless the checkpoint already includes it.
-    fn replay_frame(&mut self, found: &RecoveredFrame<'_>) -> Result<(), String> {
+    fn replay_frame(&mut self, found: &RecoveredFrame<'_>) -> Result<(), ReplayError> {
         let RecoveredFrame::Entry(entry) = found else { return Ok(()) };
         if entry.index <= self.shard.applied() {
             return Ok(());
         }
         let index = entry.index.get();
         if index != self.shard.applied().get() + 1 {
-            return Err(format!("entry {index} follows entry {}", self.shard.applied().get()));
+            return Err(ReplayError::Gap { index, applied: self.shard.applied().get() });
         }
-        let command = Command::of_log(entry.kind, entry.body)?;
+        let command =
+            Command::of_log(entry.kind, entry.body).map_err(|reason| ReplayError::Undecodable { reason })?;
         if let Command::Unreadable { kind, body } = command {
             let reason = Command::decode(kind, body).err().unwrap_or_default();
             self.malformed.push(MalformedEntry { index, kind, reason });
         }
         self.suspect_entry = (self.suspect == Some(index)).then(|| SkippedCommand::new(index, &command));
         self.is_applying = true;
-        let reply = self.apply(entry, &command).map_err(|error| error.to_string())?;
+        let reply = self.apply(entry, &command)?;
         self.is_applying = false;
         self.reply = Some(reply);
         self.replayed_entries += 1;

@@ -1,7 +1,7 @@
 //! Gives the book access to its retired records, which are in the pages of a checkpoint. See
 //! [`fen_book::retirement`].
 
-use fen_book::retirement::PageSource;
+use fen_book::retirement::{PageSource, PageSourceError};
 use fen_store::checkpoint::{CorruptionMarker, Generation, PAGE_BYTES, PageId};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub(crate) fn page_source(generation: Arc<Generation>, marker: &CorruptionMarker
 }
 
 impl PageSource for CheckpointPages {
-    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, String> {
+    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, PageSourceError> {
         let mut bytes = vec![0; PAGE_BYTES];
         match self.generation.read(PageId { table, page }, &mut bytes) {
             Ok(exists) => Ok(exists.then_some(bytes)),
@@ -30,7 +30,7 @@ impl PageSource for CheckpointPages {
                 {
                     tracing::error!("cannot mark the checkpoint for verification at the next start: {error}");
                 }
-                Err(error.to_string())
+                Err(error.into())
             }
         }
     }

@@ -3,11 +3,11 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+use fen_book::fault_injection::inject_assertion_failure;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
-use fen_book::planted::inject_assertion_failure;
 use fen_ledger::{
     Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, Ledger, LedgerCode,
     LedgerError, Options, SkippedCommand, SystemClock, Transfer, TransferId,
@@ -68,7 +68,7 @@ fn failing_command_is_skipped_without_affecting_others() {
     let Err(LedgerError::Unreadable(reason)) = failed else {
         panic!("the sender should get an error: {failed:?}")
     };
-    assert!(reason.contains("a planted failure"), "{reason}");
+    assert!(reason.contains("an injected failure"), "{reason}");
     assert!([before, after, last].iter().all(Result::is_ok), "all other commands succeed");
     assert_eq!(paid(&ledger), 4);
     let listed = ledger.skipped_commands();

@@ -383,7 +383,7 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let text = fen_tabular::read_document_file(path)
         .map_err(|error| LoadError::File { path: path.to_owned(), error })?;
     let invalid = |message: String| LoadError::Parameter(format!("{}: {message}", path.display()));
-    let prices: Prices = fen_tabular::from_toml(&text).map_err(invalid)?;
+    let prices: Prices = fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?;
     let usage = &prices.usage;
     let positive = [
         ("node.yuan_per_year", prices.node.yuan_per_year),

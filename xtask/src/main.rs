@@ -32,9 +32,9 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              records the interfaces, data and responses of this release in compat/VERSION
        cargo xtask mutants [--seed N] [--all] [CRATE]
                              runs mutation tests: a 1 % sample chosen by the seed, or all (cargo install cargo-mutants)
-       cargo xtask planted [--seconds N] [--first] [NAME ...]
-                             applies ten mutations to the money code, one at a time; the independent model, the golden
-                             scripts or the table tests must detect each
+       cargo xtask money-mutations [--seconds N] [--first] [NAME ...]
+                             applies listed mutations to the money code, one at a time; the independent model, the golden
+                             scripts, the table tests or a loan invariant must detect each
        cargo xtask sim SEED  simulates a cluster from one seed and prints its trace
        cargo xtask sim --seeds N | --minutes N [--from S]
                              runs the regression seeds, then seeds from S (default: random), and prints a summary
@@ -44,7 +44,7 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              simulates splits and node changes, followed by a recovery
        cargo xtask sim --scripts [SEED]
                              runs the golden scripts on three nodes, killing leaders between lines
-       cargo xtask sim --planted
+       cargo xtask sim --mutations
                              injects each known bug and reports how many seeds it took to detect it
        cargo xtask chaos [--minutes N] [--rounds N] [--seed S] [--shards N]
                              kills, pauses and replaces real node processes under load (default: one hour), and verifies
@@ -92,7 +92,7 @@ const CARGO_TEST_ARGUMENTS: &[&str] = &[
 
 /// The optional features that CI enables. The simulator's injected bugs are compiled so that they keep
 /// building; only the simulator activates one. Packages have S3 and traces, so CI tests those too.
-const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/s3,fen/traces,fen-relay/kafka";
+const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/mutations,fen/s3,fen/traces,fen-relay/kafka";
 
 /// The tests of every package, with the optional features.
 const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEATURES];
@@ -303,8 +303,9 @@ fn run_workspace_tool(
 }
 
 fn run_simulator(arguments: &[String]) -> Result<(), ExitCode> {
-    let with_mutations = arguments.iter().any(|argument| argument == "--planted");
-    let features: &[&str] = if with_mutations { &["--features", "planted"] } else { &[] };
+    let with_mutations =
+        arguments.iter().any(|argument| argument == "--mutations" || argument == "--planted");
+    let features: &[&str] = if with_mutations { &["--features", "mutations"] } else { &[] };
     run_workspace_tool("fen-sim", "fen-sim", features, arguments)
 }
 
@@ -494,7 +495,7 @@ fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
     let passthrough = arguments.iter().map(OsStr::new);
     run_program(
         "python3",
-        [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(passthrough),
+        [OsStr::new("ledger/testing/model/mutations/run.py")].into_iter().chain(passthrough),
         None,
     )
 }
@@ -521,7 +522,7 @@ fn main() -> ExitCode {
         "dist" => package_binary(rest),
         "keep" => record_release(rest),
         "mutants" => run_mutation_tests(rest),
-        "planted" => inject_bugs(rest),
+        "money-mutations" | "planted" => inject_bugs(rest),
         "sim" => run_simulator(rest),
         "chaos" => run_chaos_test(rest),
         "fuzz" => run_fuzzer(rest),

@@ -13,6 +13,7 @@
 //! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`SCOPE_ENTRIES_MAX`] ledgers and
 //! products per grant.
 
+use crate::change_error::{AccessChangeError, DecisionError};
 use crate::check::{AccessDenial, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable};
 pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
@@ -192,8 +193,8 @@ impl AccessControl {
     /// Applies a change. After an error, the state must be discarded.
     ///
     /// # Errors
-    /// Returns a message for the caller if the change is rejected.
-    pub fn apply_change(&mut self, change: AccessChange) -> Result<(), String> {
+    /// Returns the reason why the change is rejected.
+    pub fn apply_change(&mut self, change: AccessChange) -> Result<(), AccessChangeError> {
         match change {
             AccessChange::Order { order, by, at, proposal } => {
                 self.apply_access_command(order, by, at, proposal)?;
@@ -201,9 +202,9 @@ impl AccessControl {
             AccessChange::Close { by, at } => self.start_enforcement(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
-                    return Err(format!(
-                        "certificate revocation lists must not exceed {REVOCATION_LISTS_BYTES_MAX} bytes"
-                    ));
+                    return Err(AccessChangeError::RevocationListsTooLarge {
+                        bytes_max: REVOCATION_LISTS_BYTES_MAX,
+                    });
                 }
                 self.kept.revoked = lists;
             }
@@ -213,19 +214,16 @@ impl AccessControl {
             AccessChange::Release { id, hash, by, at } => {
                 let proposal = self.kept.proposals.find_decidable(id, at)?;
                 if self.person_of(&proposal.by) == self.person_of(&by) {
-                    return Err(format!(
-                        "proposal {id} was made by {}: a different person must approve it",
-                        proposal.by
-                    ));
+                    return Err(AccessChangeError::SelfApproval { id, requester: proposal.by.clone() });
                 }
-                self.may_decide(proposal, &by).map_err(|reason| crate::denial::encode(&reason, false))?;
+                self.may_decide(proposal, &by)?;
                 self.kept.proposals.approve(id, &hash, by, at)?;
             }
             AccessChange::Finish { id, refused: rejected } => self.kept.proposals.finish(id, rejected),
             AccessChange::Withdraw { id, by, at } => {
                 let proposal = self.kept.proposals.find_decidable(id, at)?;
                 if proposal.by != by {
-                    self.may_decide(proposal, &by).map_err(|reason| crate::denial::encode(&reason, false))?;
+                    self.may_decide(proposal, &by)?;
                 }
                 self.kept.proposals.withdraw(id, by, at)?;
             }
@@ -238,12 +236,13 @@ impl AccessControl {
     /// Checks that a principal is permitted to perform a proposal's operation, and therefore to decide on it.
     ///
     /// # Errors
-    /// Returns a message that names the missing permission.
-    pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), String> {
+    /// Returns an error if the operation is unknown or the principal lacks its permission.
+    pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), DecisionError> {
         let operation = Operation::from_name(&proposal.operation);
-        let operation = operation.ok_or_else(|| format!("'{}' is not an operation", proposal.operation))?;
+        let operation =
+            operation.ok_or_else(|| DecisionError::UnknownOperation(proposal.operation.clone()))?;
         if self.enforcement_mode() == EnforcementMode::Closed {
-            self.authorize(Some(by), operation).map_err(|rejection| rejection.to_string())?;
+            self.authorize(Some(by), operation)?;
         }
         Ok(())
     }
@@ -255,13 +254,13 @@ impl AccessControl {
         by: Option<Principal>,
         at: u64,
         proposal: Option<u64>,
-    ) -> Result<(), String> {
+    ) -> Result<(), AccessChangeError> {
         let mut approved_by = None;
         if self.enforcement_mode() == EnforcementMode::Closed {
-            let content = serde_json::to_string(&order).map_err(|error| error.to_string())?;
+            let content = serde_json::to_string(&order).ok();
             let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
-                    && proposal.content == content
+                    && Some(&proposal.content) == content.as_ref()
                     && Some(&proposal.by) == by.as_ref()
             };
             let proposal = proposal.and_then(|id| self.kept.proposals.get(id)).filter(is_matching);
@@ -276,7 +275,7 @@ impl AccessControl {
                     ProposalState::Waiting | ProposalState::Refused { .. } | ProposalState::Withdrawn { .. },
                 ))
                 | None => {
-                    return Err("grants are enforced: a second security officer must approve this".to_owned());
+                    return Err(AccessChangeError::ApprovalRequired);
                 }
             }
         }
@@ -314,10 +313,7 @@ impl AccessControl {
         if self.enforcement_mode() == EnforcementMode::Closed
             && self.security_officer_count() < SECURITY_OFFICERS_MIN
         {
-            return Err(format!(
-                "at least {SECURITY_OFFICERS_MIN} security officers must remain: grant the role to someone \
-                 else first"
-            ));
+            return Err(AccessChangeError::OfficersMustRemain { min: SECURITY_OFFICERS_MIN });
         }
         Ok(())
     }
@@ -329,19 +325,16 @@ impl AccessControl {
     }
 
     /// Adds a grant, revoking any active grant of the same role with a different scope.
-    fn add_grant(&mut self, new: Grant) -> Result<(), String> {
+    fn add_grant(&mut self, new: Grant) -> Result<(), AccessChangeError> {
         if new.principal.kind() == PrincipalKind::Node {
-            return Err(format!(
-                "{}: a node certificate is not a client certificate, and nodes cannot be granted roles",
-                new.principal
-            ));
+            return Err(AccessChangeError::GrantToNode(new.principal));
         }
         if new.scope.ledgers.len() + new.scope.products.len() > SCOPE_ENTRIES_MAX {
-            return Err(format!("a grant may list at most {SCOPE_ENTRIES_MAX} ledgers and products"));
+            return Err(AccessChangeError::ScopeTooLarge { max: SCOPE_ENTRIES_MAX });
         }
         // A non-numeric id would not restrict anything.
         if let Some(id) = new.scope.products.iter().find(|id| id.parse::<u128>().is_err()) {
-            return Err(format!("'{id}' is not a valid product id: it must be a number"));
+            return Err(AccessChangeError::InvalidProductId(id.clone()));
         }
         self.register_principal(&new.principal)?;
         let is_same_role = |grant: &&mut Grant| {
@@ -354,53 +347,46 @@ impl AccessControl {
             (grant.revoked_at, grant.revoked_by) = (Some(new.granted_at), new.granted_by.clone());
         }
         if self.kept.grants.len() >= GRANTS_MAX {
-            return Err(format!("a cluster can store at most {GRANTS_MAX} grants, including revoked ones"));
+            return Err(AccessChangeError::TooManyGrants { max: GRANTS_MAX });
         }
         self.kept.grants.push(new);
         Ok(())
     }
 
     /// Registers a principal as an alias of a person.
-    fn add_alias(&mut self, principal: &Principal, person: &Principal) -> Result<(), String> {
+    fn add_alias(&mut self, principal: &Principal, person: &Principal) -> Result<(), AccessChangeError> {
         let person = self.person_of(person).clone();
         if person == *principal {
-            return Err(format!("{principal}: a principal cannot be an alias of itself"));
+            return Err(AccessChangeError::SelfAlias(person));
         }
         if self.kept.people.values().any(|target| target == principal) {
-            return Err(format!(
-                "{principal}: cannot become an alias, because other principals are already aliases of it"
-            ));
+            return Err(AccessChangeError::HasAliases(principal.clone()));
         }
         self.kept.people.insert(principal.clone(), person);
         Ok(())
     }
 
-    fn register_principal(&mut self, principal: &Principal) -> Result<(), String> {
+    fn register_principal(&mut self, principal: &Principal) -> Result<(), AccessChangeError> {
         if !self.kept.principals.contains(principal) {
             if self.kept.principals.len() >= PRINCIPALS_MAX {
-                return Err(format!("a cluster supports at most {PRINCIPALS_MAX} principals"));
+                return Err(AccessChangeError::TooManyPrincipals { max: PRINCIPALS_MAX });
             }
             self.kept.principals.push(principal.clone());
         }
         Ok(())
     }
 
-    fn start_enforcement(&mut self, by: Principal, at: u64) -> Result<(), String> {
+    fn start_enforcement(&mut self, by: Principal, at: u64) -> Result<(), AccessChangeError> {
         if self.kept.closed.is_some() {
             return Ok(());
         }
         let is_officer = |powers: &EffectivePermissions| powers.has_permission(Permission::GrantAccess);
         if !self.powers.get(&by).is_some_and(is_officer) {
-            return Err(format!(
-                "{by} is not a security officer: only a security officer can enforce grants"
-            ));
+            return Err(AccessChangeError::NotAnOfficer(by));
         }
         let officers = self.security_officer_count();
         if officers < SECURITY_OFFICERS_MIN {
-            return Err(format!(
-                "{SECURITY_OFFICERS_MIN} security officers are required, because one approves the other's \
-                 grants; currently: {officers}"
-            ));
+            return Err(AccessChangeError::TooFewOfficers { min: SECURITY_OFFICERS_MIN, count: officers });
         }
         self.kept.closed = Some(EnforcementStart { at, by });
         self.kept.grants_version = self.kept.grants_version.saturating_add(1);

@@ -8,12 +8,11 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 ///
 /// # Errors
 /// Returns an error if the key cannot be generated.
-pub fn generate_key_and_csr(principal: &Principal) -> Result<(String, String), String> {
-    let to_message = |error: rcgen::Error| error.to_string();
-    let key = KeyPair::generate().map_err(to_message)?;
+pub fn generate_key_and_csr(principal: &Principal) -> Result<(String, String), rcgen::Error> {
+    let key = KeyPair::generate()?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, principal.to_string());
-    let request = params.serialize_request(&key).and_then(|request| request.pem()).map_err(to_message)?;
+    let request = params.serialize_request(&key)?.pem()?;
     Ok((key.serialize_pem(), request))
 }
 

@@ -14,6 +14,7 @@
 pub mod access;
 pub mod allowed_sums;
 pub mod audit;
+mod change_error;
 pub mod check;
 pub mod day_sums;
 pub mod denial;
@@ -29,9 +30,10 @@ pub mod token;
 mod verifier;
 
 pub use access::{AccessChange, AccessControl, EnforcementMode, Grant, Scope};
+pub use change_error::{AccessChangeError, DecisionError};
 pub use check::{AccessDenial, EffectivePermissions};
 pub use operation::{ApprovalPolicy, Operation};
-pub use principal::Principal;
-pub use proposal::Proposal;
+pub use principal::{Principal, PrincipalError};
+pub use proposal::{Proposal, ProposalError};
 pub use role::{Permission, Role};
 pub use shard_grants::ShardGrants;

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::str::FromStr;
+use thiserror::Error;
+use x509_parser::error::X509Error;
 use x509_parser::extensions::GeneralName;
 
 /// The URI scheme for principals in certificates.
@@ -66,6 +68,43 @@ impl PrincipalKind {
     }
 }
 
+/// The reason why a text does not name a principal.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum PrincipalError {
+    /// The name has an invalid length or character, or is not a valid node id.
+    #[error(
+        "invalid name '{0}': use 1 to {PRINCIPAL_NAME_LEN_MAX} letters, digits and . - _ @, such as clerk-1, \
+         or service/payroll"
+    )]
+    InvalidName(String),
+    /// The text has a prefix that is not a kind of principal.
+    #[error("'{0}': the part before the / must be person, service or node")]
+    UnknownKind(String),
+    /// The subject has an invalid length or character.
+    #[error("a subject must be 1 to {OIDC_SUBJECT_LEN_MAX} printable ASCII characters")]
+    InvalidSubject,
+    /// The subject imitates a qualified name, such as `node/1`.
+    #[error("the subject '{0}' must not specify a kind of principal")]
+    QualifiedSubject(String),
+}
+
+/// The reason why a certificate does not identify its holder.
+#[derive(Debug, Error)]
+pub enum CertificateIdentityError {
+    /// The certificate is not valid X.509.
+    #[error("the certificate cannot be read: {0}")]
+    Malformed(#[source] x509_parser::nom::Err<X509Error>),
+    /// The subject alternative name extension is malformed or repeated.
+    #[error("the certificate cannot be read: {0}")]
+    AlternativeNames(#[source] X509Error),
+    /// A `fen://` URI does not name a principal.
+    #[error(transparent)]
+    Principal(#[from] PrincipalError),
+    /// The certificate has several `fen://` URIs.
+    #[error("the certificate names several principals: issue one for each")]
+    SeveralPrincipals,
+}
+
 /// A caller's identity. A bare name such as `clerk-1` parses as a person.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -78,8 +117,8 @@ impl Principal {
     /// Creates a principal of the given kind.
     ///
     /// # Errors
-    /// Returns an error message if the name is invalid.
-    pub fn new(kind: PrincipalKind, name: &str) -> Result<Self, String> {
+    /// Returns an error if the name is invalid.
+    pub fn new(kind: PrincipalKind, name: &str) -> Result<Self, PrincipalError> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@".contains(character);
         let is_valid_name = (1..=PRINCIPAL_NAME_LEN_MAX).contains(&name.len())
             && name.starts_with(|first: char| first.is_ascii_alphanumeric())
@@ -87,9 +126,7 @@ impl Principal {
         let is_valid_for_kind =
             kind != PrincipalKind::Node || name.parse::<u64>().is_ok_and(|number| number > 0);
         if !is_valid_name || !is_valid_for_kind {
-            return Err(format!(
-                "invalid name '{name}': use 1 to {PRINCIPAL_NAME_LEN_MAX} letters, digits and . - _ @, such as clerk-1, or service/payroll"
-            ));
+            return Err(PrincipalError::InvalidName(name.to_owned()));
         }
         Ok(Self { kind, name: name.to_ascii_lowercase() })
     }
@@ -99,8 +136,8 @@ impl Principal {
     /// and 128 bits of its SHA-256 hash, so it is case-sensitive.
     ///
     /// # Errors
-    /// Returns an error message if the subject is invalid or imitates a qualified name, such as `node/1`.
-    pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, String> {
+    /// Returns an error if the subject is invalid or imitates a qualified name, such as `node/1`.
+    pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, PrincipalError> {
         // A subject that imitates a derived name must not get that name's roles.
         if let Some(principal) =
             Self::new(kind, subject).ok().filter(|principal| !is_derived_from_subject(&principal.name))
@@ -109,13 +146,13 @@ impl Principal {
         }
         let is_printable = subject.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
         if !is_printable || !(1..=OIDC_SUBJECT_LEN_MAX).contains(&subject.len()) {
-            return Err(format!("a subject must be 1 to {OIDC_SUBJECT_LEN_MAX} printable ASCII characters"));
+            return Err(PrincipalError::InvalidSubject);
         }
         let prefix = subject.split_once('/').map_or("", |(prefix, _)| prefix);
         if subject.starts_with(PRINCIPAL_URI_SCHEME)
             || PrincipalKind::ALL.iter().any(|kind| kind.name() == prefix)
         {
-            return Err(format!("the subject '{subject}' must not specify a kind of principal"));
+            return Err(PrincipalError::QualifiedSubject(subject.to_owned()));
         }
         let readable_max = PRINCIPAL_NAME_LEN_MAX - HASH_MARKER.len() - HASH_DIGITS;
         let words: Vec<&str> = subject
@@ -129,7 +166,7 @@ impl Principal {
     }
 
     /// Parses a name or a subject that a user typed.
-    fn from_user_input(kind: PrincipalKind, text: &str) -> Result<Self, String> {
+    fn from_user_input(kind: PrincipalKind, text: &str) -> Result<Self, PrincipalError> {
         match text.strip_prefix(SUBJECT_PREFIX) {
             Some(subject) => Self::from_subject(kind, subject),
             None if looks_like_subject(text) => Self::from_subject(kind, text),
@@ -160,12 +197,12 @@ impl Principal {
     /// Extracts the principal from a DER certificate. Returns `None` if it names none.
     ///
     /// # Errors
-    /// Returns an error message if the certificate is malformed or names several principals.
-    pub fn from_certificate(der: &[u8]) -> Result<Option<Self>, String> {
-        let parse_error = |error: &dyn fmt::Display| format!("the certificate cannot be read: {error}");
+    /// Returns an error if the certificate is malformed or names several principals.
+    pub fn from_certificate(der: &[u8]) -> Result<Option<Self>, CertificateIdentityError> {
         let (_, certificate) =
-            x509_parser::parse_x509_certificate(der).map_err(|error| parse_error(&error))?;
-        let names = certificate.subject_alternative_name().map_err(|error| parse_error(&error))?;
+            x509_parser::parse_x509_certificate(der).map_err(CertificateIdentityError::Malformed)?;
+        let names =
+            certificate.subject_alternative_name().map_err(CertificateIdentityError::AlternativeNames)?;
         let names = names.map_or(&[][..], |names| &names.value.general_names);
         let (mut named, mut node) = (None, None);
         for name in names {
@@ -174,7 +211,7 @@ impl Principal {
             {
                 let principal: Self = principal.parse()?;
                 if named.replace(principal).is_some() {
-                    return Err("the certificate names several principals: issue one for each".to_owned());
+                    return Err(CertificateIdentityError::SeveralPrincipals);
                 }
             }
             if let GeneralName::DNSName(host) = name {
@@ -193,25 +230,24 @@ impl fmt::Display for Principal {
 }
 
 impl FromStr for Principal {
-    type Err = String;
+    type Err = PrincipalError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, PrincipalError> {
         let text = text.trim();
         let Some((kind, name)) = text.split_once('/').filter(|_| !text.starts_with(SUBJECT_PREFIX)) else {
             return Self::from_user_input(PrincipalKind::Person, text);
         };
         let parsed_kind =
             PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
-        let parsed_kind = parsed_kind
-            .ok_or_else(|| format!("'{text}': the part before the / must be person, service or node"))?;
+        let parsed_kind = parsed_kind.ok_or_else(|| PrincipalError::UnknownKind(text.to_owned()))?;
         Self::from_user_input(parsed_kind, name)
     }
 }
 
 impl TryFrom<String> for Principal {
-    type Error = String;
+    type Error = PrincipalError;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self, PrincipalError> {
         text.parse()
     }
 }
@@ -285,7 +321,8 @@ mod tests {
         );
         assert_eq!(principal_of(&["node-3.fen", "nodes.fen"], &[]).unwrap().unwrap().to_string(), "node/3");
         assert_eq!(principal_of(&["client.fen"], &["https://bank.example"]).unwrap(), None);
-        assert!(principal_of(&[], &["fen://person/a", "fen://person/b"]).unwrap_err().contains("several"));
+        let several = principal_of(&[], &["fen://person/a", "fen://person/b"]);
+        assert!(matches!(several, Err(CertificateIdentityError::SeveralPrincipals)));
         assert!(principal_of(&[], &["fen://nobody"]).unwrap().is_some(), "a bare name is a person");
         assert!(principal_of(&[], &["fen://robot/1"]).is_err());
         assert!(Principal::from_certificate(b"no certificate").is_err());

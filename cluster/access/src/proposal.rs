@@ -9,6 +9,7 @@ use crate::Principal;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use thiserror::Error;
 
 /// The maximum number of pending proposals.
 pub const PENDING_PROPOSALS_MAX: usize = 1_000;
@@ -28,6 +29,54 @@ pub fn pending_message(reason: &str, id: u64) -> String {
 
 /// The phrase by which clients of releases 0.2.0 and 0.3.0 recognise such a message.
 const PENDING_APPROVAL_PHRASE: &str = "; it waits as proposal ";
+
+/// The reason why a proposal cannot be added or changed.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum ProposalError {
+    /// The content exceeds [`PROPOSAL_CONTENT_BYTES_MAX`].
+    #[error(
+        "the request needs approval, but its {bytes} bytes are too large for a proposal; the maximum is \
+         {PROPOSAL_CONTENT_BYTES_MAX}: send less at once"
+    )]
+    ContentTooLarge {
+        /// The size of the content.
+        bytes: usize,
+    },
+    /// The reason exceeds [`PROPOSAL_REASON_BYTES_MAX`].
+    #[error("a reason may have at most {PROPOSAL_REASON_BYTES_MAX} bytes")]
+    ReasonTooLong,
+    /// [`PENDING_PROPOSALS_MAX`] proposals are pending.
+    #[error("{PENDING_PROPOSALS_MAX} proposals are already pending: `fen proposals` lists them")]
+    TooManyPending,
+    /// No retained proposal has this id.
+    #[error("proposal {0} does not exist")]
+    NotFound(u64),
+    /// The proposal can no longer be decided.
+    #[error("proposal {id} is {status}: submit the request again")]
+    Finished {
+        /// The proposal's id.
+        id: u64,
+        /// Its status; see [`Proposal::status_at`].
+        status: &'static str,
+    },
+    /// The caller has made no proposal with this id.
+    #[error("{by} is not the requester of proposal {id}")]
+    NotRequester {
+        /// The proposal's id.
+        id: u64,
+        /// The caller.
+        by: Principal,
+    },
+    /// The proposal's reason can no longer be set.
+    #[error("proposal {0} already has a reason or has been decided")]
+    ReasonFinal(u64),
+    /// The approver's hash does not match the proposal's content.
+    #[error("proposal {0} differs from what was reviewed: review it again")]
+    HashMismatch(u64),
+    /// The proposal is approved, so it cannot be withdrawn.
+    #[error("proposal {0} was already approved")]
+    AlreadyApproved(u64),
+}
 
 /// The state of a proposal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -120,17 +169,13 @@ impl Proposal {
     /// Checks that the request and its reason are small enough to be stored.
     ///
     /// # Errors
-    /// Returns a message for the requester.
-    pub fn check_size(&self) -> Result<(), String> {
+    /// Returns an error if either exceeds its limit.
+    pub fn check_size(&self) -> Result<(), ProposalError> {
         if self.content.len() > PROPOSAL_CONTENT_BYTES_MAX {
-            return Err(format!(
-                "the request needs approval, but its {} bytes are too large for a proposal; the maximum is \
-                 {PROPOSAL_CONTENT_BYTES_MAX}: send less at once",
-                self.content.len()
-            ));
+            return Err(ProposalError::ContentTooLarge { bytes: self.content.len() });
         }
         if self.reason.len() > PROPOSAL_REASON_BYTES_MAX {
-            return Err(format!("a reason may have at most {PROPOSAL_REASON_BYTES_MAX} bytes"));
+            return Err(ProposalError::ReasonTooLong);
         }
         Ok(())
     }
@@ -228,7 +273,7 @@ impl Proposals {
     }
 
     /// Adds a proposal, unless an identical one is already pending.
-    pub(crate) fn add(&mut self, proposal: Proposal) -> Result<(), String> {
+    pub(crate) fn add(&mut self, proposal: Proposal) -> Result<(), ProposalError> {
         if self.find_pending_duplicate(&proposal).is_some() {
             return Ok(());
         }
@@ -236,9 +281,7 @@ impl Proposals {
         let now = proposal.made_at;
         let pending_count = self.list.iter().filter(|other| other.status_at(now) == "waiting").count();
         if pending_count >= PENDING_PROPOSALS_MAX {
-            return Err(format!(
-                "{PENDING_PROPOSALS_MAX} proposals are already pending: `fen proposals` lists them"
-            ));
+            return Err(ProposalError::TooManyPending);
         }
         let finished = self.list.len() - pending_count;
         if finished >= FINISHED_PROPOSALS_MAX
@@ -252,38 +295,49 @@ impl Proposals {
     }
 
     /// Returns a proposal that can still be decided.
-    pub(crate) fn find_decidable(&self, id: u64, now: u64) -> Result<&Proposal, String> {
-        let proposal = self.get(id).ok_or_else(|| format!("proposal {id} does not exist"))?;
+    pub(crate) fn find_decidable(&self, id: u64, now: u64) -> Result<&Proposal, ProposalError> {
+        let proposal = self.get(id).ok_or(ProposalError::NotFound(id))?;
         match proposal.status_at(now) {
             // A proposal that was approved but not executed, because a node failed, can be approved again.
             "waiting" | "released" => Ok(proposal),
-            finished => Err(format!("proposal {id} is {finished}: submit the request again")),
+            status => Err(ProposalError::Finished { id, status }),
         }
     }
 
     /// Sets the requester's reason. It can be set only once, so that reviewers see the same text until the
     /// proposal is decided.
-    pub(crate) fn set_reason(&mut self, id: u64, by: &Principal, reason: String) -> Result<(), String> {
+    pub(crate) fn set_reason(
+        &mut self,
+        id: u64,
+        by: &Principal,
+        reason: String,
+    ) -> Result<(), ProposalError> {
         if reason.len() > PROPOSAL_REASON_BYTES_MAX {
-            return Err(format!("a reason may have at most {PROPOSAL_REASON_BYTES_MAX} bytes"));
+            return Err(ProposalError::ReasonTooLong);
         }
         let is_own = |proposal: &&mut Proposal| proposal.id == id && proposal.by == *by;
         let proposal = self.list.iter_mut().find(is_own);
-        let proposal = proposal.ok_or_else(|| format!("{by} is not the requester of proposal {id}"))?;
+        let proposal = proposal.ok_or_else(|| ProposalError::NotRequester { id, by: by.clone() })?;
         if proposal.state != ProposalState::Waiting
             || (!proposal.reason.is_empty() && proposal.reason != reason)
         {
-            return Err(format!("proposal {id} already has a reason or has been decided"));
+            return Err(ProposalError::ReasonFinal(id));
         }
         proposal.reason = reason;
         Ok(())
     }
 
-    pub(crate) fn approve(&mut self, id: u64, hash: &str, by: Principal, at: u64) -> Result<(), String> {
+    pub(crate) fn approve(
+        &mut self,
+        id: u64,
+        hash: &str,
+        by: Principal,
+        at: u64,
+    ) -> Result<(), ProposalError> {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
-        let proposal = proposal.ok_or_else(|| format!("proposal {id} does not exist"))?;
+        let proposal = proposal.ok_or(ProposalError::NotFound(id))?;
         if proposal.approval_hash() != hash {
-            return Err(format!("proposal {id} differs from what was reviewed: review it again"));
+            return Err(ProposalError::HashMismatch(id));
         }
         if proposal.state == ProposalState::Waiting {
             proposal.state = ProposalState::Released { by, at };
@@ -291,11 +345,11 @@ impl Proposals {
         Ok(())
     }
 
-    pub(crate) fn withdraw(&mut self, id: u64, by: Principal, at: u64) -> Result<(), String> {
+    pub(crate) fn withdraw(&mut self, id: u64, by: Principal, at: u64) -> Result<(), ProposalError> {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
-        let proposal = proposal.ok_or_else(|| format!("proposal {id} does not exist"))?;
+        let proposal = proposal.ok_or(ProposalError::NotFound(id))?;
         if proposal.state != ProposalState::Waiting {
-            return Err(format!("proposal {id} was already approved"));
+            return Err(ProposalError::AlreadyApproved(id));
         }
         proposal.state = ProposalState::Withdrawn { by, at };
         Ok(())

@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
+use thiserror::Error;
 
 /// A permission that operations require. See [`operation`](crate::operation).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -224,13 +225,20 @@ impl fmt::Display for Role {
     }
 }
 
-impl FromStr for Role {
-    type Err = String;
+/// A text that does not name a role.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[error("'{name}' is not a role; the roles are {}", Role::ALL.map(Role::name).join(", "))]
+pub struct UnknownRole {
+    /// The text as given.
+    pub name: String,
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Role {
+    type Err = UnknownRole;
+
+    fn from_str(text: &str) -> Result<Self, UnknownRole> {
         let name = text.trim().to_ascii_lowercase().replace(['-', ' '], "_");
-        let all_names = || Self::ALL.map(Self::name).join(", ");
         let role = Self::ALL.into_iter().find(|role| role.name() == name);
-        role.ok_or_else(|| format!("'{text}' is not a role; the roles are {}", all_names()))
+        role.ok_or_else(|| UnknownRole { name: text.to_owned() })
     }
 }

@@ -9,7 +9,7 @@
 //! are cached until they expire.
 
 use crate::Principal;
-use crate::principal::PrincipalKind;
+use crate::principal::{PrincipalError, PrincipalKind};
 use crate::verifier::RING;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, JwkSet, KeyAlgorithm, PublicKeyUse};
@@ -83,9 +83,37 @@ pub enum TokenError {
     Claim {
         /// The claim's name.
         claim: String,
-        /// Description of the problem.
-        reason: String,
+        /// The defect in the claim.
+        reason: ClaimError,
     },
+}
+
+/// The reason why a token's claim is rejected.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum ClaimError {
+    /// A required standard claim is missing.
+    #[error("it is missing")]
+    Missing,
+    /// A standard claim has the wrong type.
+    #[error("it has an invalid format")]
+    InvalidFormat,
+    /// The claim that names the principal is missing or is not a string.
+    #[error("it is missing, but is required to identify the caller")]
+    MissingName,
+    /// The claim does not name a valid principal.
+    #[error(transparent)]
+    InvalidName(#[from] PrincipalError),
+}
+
+/// The reason why an issuer's keys are rejected.
+#[derive(Debug, Error)]
+pub enum KeySetError {
+    /// The text is not a JSON Web Key Set.
+    #[error("the issuer's keys are not a JSON Web Key Set: {0}")]
+    Malformed(#[source] serde_json::Error),
+    /// No key in the set can verify signatures with a supported algorithm.
+    #[error("the issuer has no supported signing key (ES, PS, RS or EdDSA)")]
+    NoSupportedKey,
 }
 
 /// A verification key and its algorithm.
@@ -107,8 +135,8 @@ impl TokenValidator {
     /// Creates a validator that accepts tokens signed by the keys in a JSON Web Key Set.
     ///
     /// # Errors
-    /// Returns an error message if the text is not a key set or has no usable key.
-    pub fn new(config: TokenConfig, keys: &str) -> Result<Self, String> {
+    /// Returns an error if the text is not a key set or has no usable key.
+    pub fn new(config: TokenConfig, keys: &str) -> Result<Self, KeySetError> {
         let issuer = Self::awaiting_keys(config);
         issuer.set_keys(keys)?;
         Ok(issuer)
@@ -130,12 +158,11 @@ impl TokenValidator {
     ///
     /// # Errors
     /// Same as [`TokenValidator::new`]. The existing keys are kept on error.
-    pub fn set_keys(&self, keys: &str) -> Result<(), String> {
-        let set: JwkSet = serde_json::from_str(keys)
-            .map_err(|error| format!("the issuer's keys are not a JSON Web Key Set: {error}"))?;
+    pub fn set_keys(&self, keys: &str) -> Result<(), KeySetError> {
+        let set: JwkSet = serde_json::from_str(keys).map_err(KeySetError::Malformed)?;
         let keys: Vec<VerificationKey> = set.keys.iter().filter_map(verification_key).collect();
         if keys.is_empty() {
-            return Err("the issuer has no supported signing key (ES, PS, RS or EdDSA)".to_owned());
+            return Err(KeySetError::NoSupportedKey);
         }
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
         self.cache.lock().unwrap_or_else(PoisonError::into_inner).clear();
@@ -199,10 +226,9 @@ impl TokenValidator {
 
     fn principal_from_claims(&self, claims: &serde_json::Value) -> Result<(Principal, u64), TokenError> {
         let claim = &self.config.name_claim;
-        let claim_error = |reason: String| TokenError::Claim { claim: claim.clone(), reason };
+        let claim_error = |reason: ClaimError| TokenError::Claim { claim: claim.clone(), reason };
         let name = claims.get(claim).and_then(serde_json::Value::as_str);
-        let name = name
-            .ok_or_else(|| claim_error("it is missing, but is required to identify the caller".to_owned()))?;
+        let name = name.ok_or_else(|| claim_error(ClaimError::MissingName))?;
         let kind =
             if self.config.services.contains(name) { PrincipalKind::Service } else { PrincipalKind::Person };
         let expires_at = claims.get("exp").and_then(serde_json::Value::as_f64).unwrap_or(0.0);
@@ -213,7 +239,8 @@ impl TokenValidator {
             reason = "the cast saturates, so the token expires either immediately or never"
         )]
         let expires_at = (expires_at as u64).saturating_add(self.config.clock_skew_seconds);
-        Ok((Principal::from_subject(kind, name).map_err(claim_error)?, expires_at))
+        let principal = Principal::from_subject(kind, name).map_err(|error| claim_error(error.into()))?;
+        Ok((principal, expires_at))
     }
 }
 
@@ -274,10 +301,10 @@ fn token_error(kind: &ErrorKind) -> TokenError {
         ErrorKind::InvalidAudience => TokenError::Audience,
         ErrorKind::InvalidAlgorithm | ErrorKind::UnsupportedAlgorithm => TokenError::Algorithm,
         ErrorKind::MissingRequiredClaim(claim) => {
-            TokenError::Claim { claim: claim.clone(), reason: "it is missing".to_owned() }
+            TokenError::Claim { claim: claim.clone(), reason: ClaimError::Missing }
         }
         ErrorKind::InvalidClaimFormat(claim) => {
-            TokenError::Claim { claim: claim.clone(), reason: "it has an invalid format".to_owned() }
+            TokenError::Claim { claim: claim.clone(), reason: ClaimError::InvalidFormat }
         }
         _other => TokenError::Malformed,
     }

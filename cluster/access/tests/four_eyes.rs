@@ -7,7 +7,8 @@ use fen_access::check::{ApprovalRole, EventAttributes, ScopeCoverage};
 use fen_access::proposal::{EXPIRES_AFTER_MS, PENDING_PROPOSALS_MAX, PROPOSAL_CONTENT_BYTES_MAX};
 use fen_access::role::Permission;
 use fen_access::{
-    AccessChange, AccessControl, AccessDenial, EnforcementMode, Operation, Principal, Proposal, Role, Scope,
+    AccessChange, AccessChangeError, AccessControl, AccessDenial, EnforcementMode, Operation, Principal,
+    Proposal, ProposalError, Role, Scope,
 };
 
 fn principal(name: &str) -> Principal {
@@ -23,7 +24,7 @@ fn order(order: AccessCommand, by: &str, at: u64, proposal: Option<u64>) -> Acce
 }
 
 /// Applies a change to a copy first, as the cluster directory does, so that a rejection changes nothing.
-fn change(access: &mut AccessControl, change: AccessChange) -> Result<(), String> {
+fn change(access: &mut AccessControl, change: AccessChange) -> Result<(), AccessChangeError> {
     let mut changed = access.clone();
     changed.apply_change(change)?;
     *access = changed;
@@ -56,7 +57,12 @@ fn propose(access: &mut AccessControl, operation: Operation, content: &str, by: 
     access.proposals().find_pending_duplicate(&proposal).unwrap().clone()
 }
 
-fn approve(access: &mut AccessControl, proposal: &Proposal, by: &str, at: u64) -> Result<(), String> {
+fn approve(
+    access: &mut AccessControl,
+    proposal: &Proposal,
+    by: &str,
+    at: u64,
+) -> Result<(), AccessChangeError> {
     let (id, hash) = (proposal.id, proposal.approval_hash());
     change(access, AccessChange::Release { id, hash, by: principal(by), at })
 }
@@ -66,9 +72,12 @@ fn enforcement_requires_two_security_officers() {
     let mut access = AccessControl::default();
     let officer = |name: &str| grant(name, Role::SecurityOfficer, Scope::default());
     let close = |by: &str| AccessChange::Close { by: principal(by), at: 9 };
-    assert!(change(&mut access, close("sun")).unwrap_err().contains("not a security officer"));
+    assert_eq!(change(&mut access, close("sun")), Err(AccessChangeError::NotAnOfficer(principal("sun"))));
     change(&mut access, order(officer("sun"), "sun", 1, None)).unwrap();
-    assert!(change(&mut access, close("sun")).unwrap_err().contains("currently: 1"));
+    assert_eq!(
+        change(&mut access, close("sun")),
+        Err(AccessChangeError::TooFewOfficers { min: 2, count: 1 })
+    );
     // An alias of the same person does not count as a second officer.
     let alias = AccessCommand::Grant {
         principal: principal("sun-admin"),
@@ -77,7 +86,10 @@ fn enforcement_requires_two_security_officers() {
         person: Some(principal("sun")),
     };
     change(&mut access, order(alias, "sun", 2, None)).unwrap();
-    assert!(change(&mut access, close("sun")).unwrap_err().contains("currently: 1"));
+    assert_eq!(
+        change(&mut access, close("sun")),
+        Err(AccessChangeError::TooFewOfficers { min: 2, count: 1 })
+    );
     change(&mut access, order(officer("wu"), "sun", 3, None)).unwrap();
     change(&mut access, close("wu")).unwrap();
     assert!(change(&mut access, order(officer("node/1"), "sun", 4, None)).is_err());
@@ -88,14 +100,20 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     let mut access = with_enforced_grants();
     let request = grant("clerk-2", Role::Teller, Scope::default());
     let unapproved = change(&mut access, order(request.clone(), "sun", 3, None));
-    assert!(unapproved.unwrap_err().contains("second security officer"));
+    assert_eq!(unapproved, Err(AccessChangeError::ApprovalRequired));
 
     let content = serde_json::to_string(&request).unwrap();
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 3);
     let early = change(&mut access, order(request.clone(), "sun", 3, Some(proposal.id)));
     assert!(early.is_err(), "not approved yet");
-    assert!(approve(&mut access, &proposal, "sun", 4).unwrap_err().contains("a different person"));
-    assert!(approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().contains("lacks the role"));
+    assert_eq!(
+        approve(&mut access, &proposal, "sun", 4),
+        Err(AccessChangeError::SelfApproval { id: proposal.id, requester: principal("sun") })
+    );
+    assert_eq!(
+        approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().to_string(),
+        "[permission_denied] grant: person/clerk-1 lacks the role security_officer"
+    );
     approve(&mut access, &proposal, "wu", 4).unwrap();
     let other = grant("clerk-2", Role::Releaser, Scope::default());
     assert!(
@@ -127,7 +145,7 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 6);
     approve(&mut access, &proposal, "wu", 6).unwrap();
     let last = change(&mut access, order(revoke, "sun", 7, Some(proposal.id)));
-    assert!(last.unwrap_err().contains("2 security officers must remain"));
+    assert_eq!(last, Err(AccessChangeError::OfficersMustRemain { min: 2 }));
 }
 
 #[test]
@@ -143,8 +161,9 @@ fn alias_cannot_approve_own_proposal() {
     change(&mut access, order(second, "sun", 1, None)).unwrap();
     let proposal = propose(&mut access, Operation::WriteOff, "loan 17", "li", 2);
     for name in ["li", "LI", "person/li", "service/li-desk"] {
-        assert!(
-            approve(&mut access, &proposal, name, 3).unwrap_err().contains("a different person"),
+        assert_eq!(
+            approve(&mut access, &proposal, name, 3),
+            Err(AccessChangeError::SelfApproval { id: proposal.id, requester: principal("li") }),
             "{name}"
         );
     }
@@ -172,18 +191,20 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
 
     let other = Proposal { content: "loan 18".into(), ..proposal.clone() };
     assert_ne!(other.approval_hash(), proposal.approval_hash());
-    assert!(approve(&mut access, &other, "he", 12).unwrap_err().contains("differs from what was reviewed"));
-    assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().contains("loan_officer"));
+    assert_eq!(approve(&mut access, &other, "he", 12), Err(ProposalError::HashMismatch(other.id).into()));
+    assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().to_string().contains("loan_officer"));
     let late = approve(&mut access, &proposal, "he", 10 + EXPIRES_AFTER_MS);
-    assert!(late.unwrap_err().contains("expired"));
+    assert_eq!(late, Err(ProposalError::Finished { id: proposal.id, status: "expired" }.into()));
     let withdraw = |id, by: &str| AccessChange::Withdraw { id, by: principal(by), at: 13 };
     assert!(change(&mut access, withdraw(proposal.id, "clerk-1")).is_err());
     change(&mut access, withdraw(proposal.id, "li")).unwrap();
-    assert!(approve(&mut access, &proposal, "he", 14).unwrap_err().contains("withdrawn"));
-    assert!(
-        approve(&mut access, &Proposal { id: 99, ..proposal }, "he", 14)
-            .unwrap_err()
-            .contains("proposal 99 does not exist")
+    assert_eq!(
+        approve(&mut access, &proposal, "he", 14),
+        Err(ProposalError::Finished { id: proposal.id, status: "withdrawn" }.into())
+    );
+    assert_eq!(
+        approve(&mut access, &Proposal { id: 99, ..proposal }, "he", 14),
+        Err(ProposalError::NotFound(99).into())
     );
 
     let long = Proposal::new(
@@ -193,12 +214,15 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
         principal("li"),
         15,
     );
-    assert!(change(&mut access, AccessChange::Propose(long)).unwrap_err().contains("send less"));
+    assert_eq!(
+        change(&mut access, AccessChange::Propose(long)),
+        Err(ProposalError::ContentTooLarge { bytes: PROPOSAL_CONTENT_BYTES_MAX + 1 }.into())
+    );
     for loan in 0..PENDING_PROPOSALS_MAX {
         propose(&mut access, Operation::WriteOff, &format!("loan {loan}"), "li", 16);
     }
     let more = Proposal::new(Operation::WriteOff, String::new(), "one more".into(), principal("li"), 16);
-    assert!(change(&mut access, AccessChange::Propose(more)).unwrap_err().contains("are already pending"));
+    assert_eq!(change(&mut access, AccessChange::Propose(more)), Err(ProposalError::TooManyPending.into()));
 }
 
 #[test]

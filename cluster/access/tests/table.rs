@@ -69,5 +69,5 @@ fn anonymous_callers_and_nodes_get_only_cluster_status_and_helpful_errors() {
 fn role_parsing_ignores_case_and_separators() {
     assert_eq!("Loan-Officer".parse(), Ok(Role::LoanOfficer));
     assert_eq!("security officer".parse(), Ok(Role::SecurityOfficer));
-    assert!("boss".parse::<Role>().unwrap_err().contains("teller"));
+    assert!("boss".parse::<Role>().unwrap_err().to_string().contains("teller"));
 }

@@ -4,7 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use fen_access::token::{TokenConfig, TokenError, TokenValidator};
+use fen_access::token::{ClaimError, KeySetError, TokenConfig, TokenError, TokenValidator};
 use jsonwebtoken::get_current_timestamp;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
@@ -111,7 +111,7 @@ fn each_token_defect_gives_its_own_error() {
     let keys = json!({"keys": [one.jwk("one")]}).to_string();
     let issuer = TokenValidator::new(config(), &keys).unwrap();
     let now = get_current_timestamp();
-    let claim = |name: &str, reason: &str| TokenError::Claim { claim: name.into(), reason: reason.into() };
+    let missing = |name: &str| TokenError::Claim { claim: name.into(), reason: ClaimError::Missing };
     let cases = [
         (unknown_signer.sign(&header(), &claims()), TokenError::Signature),
         (one.sign(&json!({"alg": "ES256", "kid": "three"}), &claims()), TokenError::UnknownKey),
@@ -122,8 +122,8 @@ fn each_token_defect_gives_its_own_error() {
         (one.sign(&header(), &claims_with("nbf", json!(now + 60))), TokenError::NotYetValid),
         (one.sign(&header(), &claims_with("iss", json!("https://other.example"))), TokenError::Issuer),
         (one.sign(&header(), &claims_with("aud", json!("other"))), TokenError::Audience),
-        (one.sign(&header(), &claims_with("exp", Value::Null)), claim("exp", "it is missing")),
-        (one.sign(&header(), &claims_with("aud", Value::Null)), claim("aud", "it is missing")),
+        (one.sign(&header(), &claims_with("exp", Value::Null)), missing("exp")),
+        (one.sign(&header(), &claims_with("aud", Value::Null)), missing("aud")),
         (String::new(), TokenError::Malformed),
         ("a.b.c".into(), TokenError::Malformed),
         ("x".repeat(100_000), TokenError::Malformed),
@@ -149,6 +149,6 @@ fn each_token_defect_gives_its_own_error() {
 #[test]
 fn unsupported_keys_are_rejected() {
     let secret = json!({"keys": [{"kty": "oct", "k": "c2VjcmV0", "alg": "HS256"}]}).to_string();
-    assert!(TokenValidator::new(config(), &secret).err().unwrap().contains("no supported signing key"));
-    assert!(TokenValidator::new(config(), "<html>").err().unwrap().contains("not a JSON Web Key Set"));
+    assert!(matches!(TokenValidator::new(config(), &secret), Err(KeySetError::NoSupportedKey)));
+    assert!(matches!(TokenValidator::new(config(), "<html>"), Err(KeySetError::Malformed(_))));
 }

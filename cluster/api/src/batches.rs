@@ -4,7 +4,7 @@
 use crate::MESSAGE_BYTES_MAX;
 use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
-use crate::mapping::{MessageField, message_mappings};
+use crate::mapping::{FieldError, MessageField, message_mappings};
 use crate::records::{halves, wide};
 use crate::token::AuthChannel;
 use crate::wire::batches_client::BatchesClient;
@@ -41,9 +41,9 @@ impl MessageField<u32> for Acceptance {
         (0..).zip(ACCEPTANCE_MODES).find(|(_, known)| known == self).map_or(0, |(number, _)| number)
     }
 
-    fn from_wire(wire_value: &u32) -> Result<Self, String> {
+    fn from_wire(wire_value: &u32) -> Result<Self, FieldError> {
         let known = (0..).zip(ACCEPTANCE_MODES).find(|(number, _)| number == wire_value);
-        known.map(|(_, known)| known).ok_or_else(|| "is not supported by this release".to_owned())
+        known.map(|(_, known)| known).ok_or(FieldError::UnknownVariant)
     }
 }
 
@@ -52,9 +52,9 @@ impl MessageField<u32> for BatchState {
         u32::from(self.number())
     }
 
-    fn from_wire(wire_value: &u32) -> Result<Self, String> {
+    fn from_wire(wire_value: &u32) -> Result<Self, FieldError> {
         let known = u16::try_from(*wire_value).ok().and_then(Self::from_number);
-        known.ok_or_else(|| "is not supported by this release".to_owned())
+        known.ok_or(FieldError::UnknownVariant)
     }
 }
 

@@ -56,7 +56,7 @@ pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
 
 /// Decodes an export line and the shard that booked it.
 pub fn export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
-    Ok((message.shard, ExportLine::from_wire(message)?))
+    Ok((message.shard, ExportLine::from_wire(message).map_err(|error| error.to_string())?))
 }
 
 impl Client {

@@ -68,7 +68,9 @@ pub fn change(message: &wire::Change) -> Result<Option<Change>, String> {
         What::Transfer(record) => Change::Transfer(records::transfer(record)?),
         What::Expired(record) => Change::Expired(records::transfer(record)?),
         What::Burned(record) => Change::Burned(records::transfer(record)?),
-        What::Applied(record) => Change::Applied(NonMoneyRecord::from_wire(record)?),
+        What::Applied(record) => {
+            Change::Applied(NonMoneyRecord::from_wire(record).map_err(|error| error.to_string())?)
+        }
     }))
 }
 

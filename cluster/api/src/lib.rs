@@ -87,7 +87,7 @@ pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use error::{ClientError, CodedError, ErrorCode, with_code};
 pub use feed::Feed;
 pub use network::Network;
-pub use security::ClientSecurity;
+pub use security::{ClientSecurity, ReadFileError};
 pub use sites::{accepts_data_loss, promote_request};
 pub use token::{TOKEN_VARIABLE, Token};
 

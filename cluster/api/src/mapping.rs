@@ -11,7 +11,29 @@ use fen_book::{
     TransferFlags, TransferId,
 };
 use fen_ledger::Total;
+use std::str::FromStr;
 use std::sync::Arc;
+use thiserror::Error;
+
+/// The reason why a wire value cannot be represented in its domain type. The message is a predicate, which
+/// [`decode_field`] prefixes with the field's name. Released functions return it as a `String`.
+#[derive(Debug, Error)]
+pub(crate) enum FieldError {
+    #[error("is {0}; the maximum is 65535")]
+    ExceedsU16(u32),
+    #[error("is not a valid hash")]
+    InvalidHash,
+    #[error("is not a valid amount")]
+    InvalidAmount,
+    #[error("{0}")]
+    InvalidTotal(<Total as FromStr>::Err),
+    #[error("is not supported by this release")]
+    UnknownVariant,
+    #[error("must be {expected}")]
+    WrongLength { expected: usize },
+    #[error("{name} {source}")]
+    InField { name: &'static str, source: Box<Self> },
+}
 
 /// Joins the two halves of a wire integer into a `u128`.
 pub fn wide(value: Option<wire::Uint128>) -> u128 {
@@ -31,7 +53,7 @@ pub fn halves(value: u128) -> Option<wire::Uint128> {
 pub(crate) trait MessageField<M>: Sized {
     fn to_wire(&self) -> M;
 
-    fn from_wire(wire_value: &M) -> Result<Self, String>;
+    fn from_wire(wire_value: &M) -> Result<Self, FieldError>;
 }
 
 macro_rules! fields {
@@ -42,15 +64,15 @@ macro_rules! fields {
                 $to_wire
             }
 
-            fn from_wire($wire: &$message) -> Result<Self, String> {
+            fn from_wire($wire: &$message) -> Result<Self, FieldError> {
                 $from_wire
             }
         }
     )*};
 }
 
-fn narrow_to_u16(value: u32) -> Result<u16, String> {
-    u16::try_from(value).map_err(|_| format!("is {value}; the maximum is 65535"))
+fn narrow_to_u16(value: u32) -> Result<u16, FieldError> {
+    u16::try_from(value).map_err(|_| FieldError::ExceedsU16(value))
 }
 
 fields! {
@@ -75,11 +97,11 @@ fields! {
     TransferFlags as u32: |flags| u32::from(flags.bits()), |wire_value| narrow_to_u16(*wire_value).map(Self::from_bits);
     String as String: |text| text.clone(), |wire_value| Ok(wire_value.clone());
     Arc<str> as String: |text| text.to_string(), |wire_value| Ok(Self::from(wire_value.as_str()));
-    [u8; 32] as Vec<u8>: |hash| hash.to_vec(), |wire_value| wire_value[..].try_into().map_err(|_| "is not a valid hash".to_owned());
-    Total as String: |total| total.to_string(), |wire_value| wire_value.parse().map_err(str::to_owned);
+    [u8; 32] as Vec<u8>: |hash| hash.to_vec(), |wire_value| wire_value[..].try_into().map_err(|_| FieldError::InvalidHash);
+    Total as String: |total| total.to_string(), |wire_value| wire_value.parse().map_err(FieldError::InvalidTotal);
     Money as String: |money| money.get().to_string(), |wire_value| match wire_value.as_str() {
         "" => Ok(Self::ZERO),
-        digits => digits.parse().map(Self::new).map_err(|_| "is not a valid amount".to_owned()),
+        digits => digits.parse().map(Self::new).map_err(|_| FieldError::InvalidAmount),
     };
 }
 
@@ -88,7 +110,7 @@ impl<T: MessageField<M>, M> MessageField<Option<M>> for Option<T> {
         self.as_ref().map(T::to_wire)
     }
 
-    fn from_wire(wire_value: &Option<M>) -> Result<Self, String> {
+    fn from_wire(wire_value: &Option<M>) -> Result<Self, FieldError> {
         wire_value.as_ref().map(T::from_wire).transpose()
     }
 }
@@ -98,14 +120,17 @@ impl<T: MessageField<M>, M> MessageField<Vec<M>> for Vec<T> {
         self.iter().map(T::to_wire).collect()
     }
 
-    fn from_wire(wire_value: &Vec<M>) -> Result<Self, String> {
+    fn from_wire(wire_value: &Vec<M>) -> Result<Self, FieldError> {
         wire_value.iter().map(T::from_wire).collect()
     }
 }
 
 /// Decodes a message field, prefixing any error with the field's name.
-pub(crate) fn decode_field<T: MessageField<M>, M>(name: &str, wire_value: &M) -> Result<T, String> {
-    T::from_wire(wire_value).map_err(|reason| format!("{name} {reason}"))
+pub(crate) fn decode_field<T: MessageField<M>, M>(
+    name: &'static str,
+    wire_value: &M,
+) -> Result<T, FieldError> {
+    T::from_wire(wire_value).map_err(|error| FieldError::InField { name, source: Box::new(error) })
 }
 
 /// Declares values with their messages: first the fields that have the same name in both, then those that the
@@ -125,7 +150,7 @@ macro_rules! message_mappings {
                 }
             }
 
-            fn from_wire(message: &$crate::wire::$message) -> Result<Self, String> {
+            fn from_wire(message: &$crate::wire::$message) -> Result<Self, $crate::mapping::FieldError> {
                 Ok(Self {
                     $($field: $crate::mapping::decode_field(stringify!($field), &message.$field)?,)+
                     $($($own: $crate::mapping::decode_field(stringify!($wire), &message.$wire)?,)+)?
@@ -140,7 +165,7 @@ macro_rules! message_mappings {
                 Some($crate::mapping::MessageField::to_wire(self))
             }
 
-            fn from_wire(message: &Option<$crate::wire::$message>) -> Result<Self, String> {
+            fn from_wire(message: &Option<$crate::wire::$message>) -> Result<Self, $crate::mapping::FieldError> {
                 match message {
                     Some(message) => $crate::mapping::MessageField::from_wire(message),
                     None => $crate::mapping::MessageField::from_wire(&$crate::wire::$message::default()),
@@ -151,7 +176,7 @@ macro_rules! message_mappings {
         $(
             $(#[doc = $to])+
             $vis fn $from_wire(message: &$crate::wire::$message) -> Result<$value, String> {
-                $crate::mapping::MessageField::from_wire(message)
+                $crate::mapping::MessageField::from_wire(message).map_err(|error| error.to_string())
             }
 
             $(#[doc = $from])+

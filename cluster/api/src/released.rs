@@ -72,6 +72,6 @@ impl ClusterStatus {
 #[doc(hidden)]
 impl ClientSecurity {
     pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
-        Self::from_directory(directory, server_name)
+        Self::from_directory(directory, server_name).map_err(|error| error.to_string())
     }
 }

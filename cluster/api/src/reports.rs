@@ -5,7 +5,7 @@
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
-use crate::mapping::{MessageField, decode_field, message_mappings};
+use crate::mapping::{FieldError, MessageField, decode_field, message_mappings};
 use crate::services::new_ledger_client;
 use crate::wire;
 use fen_book::loan::control::Role;
@@ -44,7 +44,7 @@ impl MessageField<Option<String>> for Option<&'static str> {
     }
 
     /// An unknown role from a newer release is ignored rather than failing the report.
-    fn from_wire(message: &Option<String>) -> Result<Self, String> {
+    fn from_wire(message: &Option<String>) -> Result<Self, FieldError> {
         let find_role =
             |name: &str| Role::ALL.iter().map(|role| role.name()).find(|find_role| *find_role == name);
         Ok(message.as_deref().and_then(find_role))
@@ -56,9 +56,9 @@ impl<const N: usize> MessageField<Vec<wire::Slice>> for [Slice; N] {
         self.iter().map(Slice::to_wire).collect()
     }
 
-    fn from_wire(message: &Vec<wire::Slice>) -> Result<Self, String> {
+    fn from_wire(message: &Vec<wire::Slice>) -> Result<Self, FieldError> {
         let slices = Vec::<Slice>::from_wire(message)?;
-        slices.try_into().map_err(|_| format!("must be {N}"))
+        slices.try_into().map_err(|_| FieldError::WrongLength { expected: N })
     }
 }
 
@@ -67,7 +67,7 @@ impl MessageField<wire::Funder> for (u128, Money) {
         wire::Funder { id: self.0.to_wire(), at_stake: self.1.to_wire() }
     }
 
-    fn from_wire(message: &wire::Funder) -> Result<Self, String> {
+    fn from_wire(message: &wire::Funder) -> Result<Self, FieldError> {
         Ok((decode_field("id", &message.id)?, decode_field("at_stake", &message.at_stake)?))
     }
 }
@@ -82,7 +82,7 @@ impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
         self.iter().map(message).collect()
     }
 
-    fn from_wire(message: &Vec<wire::Vintage>) -> Result<Self, String> {
+    fn from_wire(message: &Vec<wire::Vintage>) -> Result<Self, FieldError> {
         message
             .iter()
             .map(|message| Ok(((message.year, message.month), Vintage::from_wire(message)?)))

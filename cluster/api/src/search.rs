@@ -2,7 +2,7 @@
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
-use crate::mapping::{MessageField, decode_field, message_mappings};
+use crate::mapping::{FieldError, MessageField, decode_field, message_mappings};
 use crate::services::new_history_client;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
@@ -37,7 +37,7 @@ impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Op
         Some(wire::WideRange { min: min.to_wire(), max: max.to_wire() })
     }
 
-    fn from_wire(message: &Option<wire::WideRange>) -> Result<Self, String> {
+    fn from_wire(message: &Option<wire::WideRange>) -> Result<Self, FieldError> {
         let Some(wire::WideRange { min, max }) = message else { return Ok(Self::default()) };
         Ok((T::from_wire(min)?..=T::from_wire(max)?).into())
     }
@@ -85,7 +85,7 @@ impl<T: RangeNumber> MessageField<Option<wire::Range>> for Bounds<T> {
     }
 
     /// Clamps the upper bound to the field's maximum. A lower bound above the maximum gives an empty range.
-    fn from_wire(message: &Option<wire::Range>) -> Result<Self, String> {
+    fn from_wire(message: &Option<wire::Range>) -> Result<Self, FieldError> {
         let Some(wire::Range { min, max }) = message else { return Ok(Self::default()) };
         let bounds = T::from_u64(*min).map(|min| (min, T::from_u64(*max).unwrap_or(T::HIGHEST)));
         let (min, max) = bounds.or(T::from_u64(1).zip(T::from_u64(0))).unwrap_or((T::HIGHEST, T::HIGHEST));
@@ -119,8 +119,8 @@ pub fn transfer_search_message(
 /// Converts a message to a transfer search and, separately, its period.
 pub fn transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
     let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
-    let search = TransferSearch { direction, limit, ..TransferSearch::from_wire(message)? };
-    Ok((search, period(message.period.as_ref())))
+    let search = TransferSearch::from_wire(message).map_err(|error| error.to_string())?;
+    Ok((TransferSearch { direction, limit, ..search }, period(message.period.as_ref())))
 }
 
 /// Converts an account search and its period to a message.
@@ -137,8 +137,8 @@ pub fn account_search_message(search: &AccountSearch, period: &Period, after: &s
 /// Converts a message to an account search and, separately, its period.
 pub fn account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
     let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
-    let search = AccountSearch { direction, limit, ..AccountSearch::from_wire(message)? };
-    Ok((search, period(message.period.as_ref())))
+    let search = AccountSearch::from_wire(message).map_err(|error| error.to_string())?;
+    Ok((AccountSearch { direction, limit, ..search }, period(message.period.as_ref())))
 }
 
 /// Converts a turnover request to its message.
@@ -155,9 +155,9 @@ pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
 /// Converts a message to a turnover request.
 pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
     Ok(TurnoverQuery {
-        account_id: decode_field("account_id", &message.account_id)?,
+        account_id: decode_field("account_id", &message.account_id).map_err(|error| error.to_string())?,
         ledger: message.ledger,
-        code: decode_field("code", &message.code)?,
+        code: decode_field("code", &message.code).map_err(|error| error.to_string())?,
         period: period(message.period.as_ref()),
         split: if message.by_day { Split::Days } else { Split::Whole },
     })

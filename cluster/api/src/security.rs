@@ -1,6 +1,23 @@
 //! A client's TLS identity and trusted CA.
 
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
+use thiserror::Error;
+
+/// A certificate, key or token file that cannot be read.
+#[derive(Debug, Error)]
+#[error("{}: {source}", .path.display())]
+#[non_exhaustive]
+pub struct ReadFileError {
+    /// The file's path.
+    pub path: PathBuf,
+    /// The error from the operating system.
+    pub source: io::Error,
+}
+
+pub(crate) fn read_text_file(path: &Path) -> Result<String, ReadFileError> {
+    std::fs::read_to_string(path).map_err(|source| ReadFileError { path: path.to_owned(), source })
+}
 
 /// A client's TLS certificates and key, in PEM format.
 #[derive(Clone, Debug)]
@@ -20,11 +37,8 @@ impl ClientSecurity {
     ///
     /// # Errors
     /// Returns an error naming the file that cannot be read and the cause.
-    pub fn from_directory(directory: &Path, server_name: &str) -> Result<Self, String> {
-        let read_file = |name: &str| {
-            let path = directory.join(name);
-            std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
-        };
+    pub fn from_directory(directory: &Path, server_name: &str) -> Result<Self, ReadFileError> {
+        let read_file = |name: &str| read_text_file(&directory.join(name));
         Ok(Self {
             authority: read_file("authority.pem")?,
             certificate: read_file("client.pem")?,

@@ -93,7 +93,7 @@ pub fn statement_message(shard: u32, statement: &Statement) -> wire::Statement {
 
 /// Converts a message to a statement line.
 pub fn statement_line(message: &wire::StatementLine) -> Result<StatementLine, String> {
-    StatementLine::from_wire(message)
+    StatementLine::from_wire(message).map_err(|error| error.to_string())
 }
 
 /// Converts a message to a statement page and the cursor of the next page. Returns `None` if the account does
@@ -104,10 +104,10 @@ pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<
         account: records::account(account)?,
         opening: message.opening.map(replies::balances),
         closing: message.closing.map(replies::balances),
-        lines: decode_field("lines", &message.lines)?,
+        lines: decode_field("lines", &message.lines).map_err(|error| error.to_string())?,
         // A cluster's cursor may cover several shards, so it is opaque text outside the gateway.
         next: None,
-        faults: decode_field("faults", &message.faults)?,
+        faults: decode_field("faults", &message.faults).map_err(|error| error.to_string())?,
     };
     Ok(Some((statement, Some(message.next.clone()).filter(|next| !next.is_empty()))))
 }

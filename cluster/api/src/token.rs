@@ -5,7 +5,7 @@
 //! or debug output.
 
 use crate::REASON_KEY;
-use crate::security::ClientSecurity;
+use crate::security::{ClientSecurity, ReadFileError, read_text_file};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -52,11 +52,16 @@ fn build_bearer_header(text: &str) -> Option<HeaderValue> {
     is_token(text.trim()).then_some(header)
 }
 
-fn read(file: &Path) -> Result<HeaderValue, String> {
-    let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
-    build_bearer_header(&text).ok_or_else(|| {
-        format!("{}: the file does not contain a token (three parts separated by dots)", file.display())
-    })
+#[derive(Debug, thiserror::Error)]
+enum TokenFileError {
+    #[error(transparent)]
+    Read(#[from] ReadFileError),
+    #[error("{}: the file does not contain a token (three parts separated by dots)", .0.display())]
+    NotAToken(PathBuf),
+}
+
+fn read(file: &Path) -> Result<HeaderValue, TokenFileError> {
+    build_bearer_header(&read_text_file(file)?).ok_or_else(|| TokenFileError::NotAToken(file.to_owned()))
 }
 
 impl Token {
@@ -75,7 +80,8 @@ impl Token {
     /// # Errors
     /// Returns an error if the file cannot be read or does not contain a token.
     pub fn in_file(file: &Path) -> Result<Self, String> {
-        let state = TokenState { header: read(file)?, file: Some((file.to_owned(), Instant::now())) };
+        let header = read(file).map_err(|error| error.to_string())?;
+        let state = TokenState { header, file: Some((file.to_owned(), Instant::now())) };
         Ok(Self(Arc::new(Mutex::new(state))))
     }
 
@@ -117,12 +123,18 @@ impl ClientSecurity {
     /// # Errors
     /// See [`ClientSecurity::from_directory`].
     pub fn for_token(directory: &Path, server_name: &str) -> Result<Self, String> {
-        if directory.join("client.pem").exists() {
+        Self::load(directory, server_name, true).map_err(|error| error.to_string())
+    }
+
+    /// Loads the files like [`Self::for_token`] if the client has a token, and otherwise like [`Self::from_directory`].
+    ///
+    /// # Errors
+    /// See [`ClientSecurity::from_directory`].
+    pub fn load(directory: &Path, server_name: &str, has_token: bool) -> Result<Self, ReadFileError> {
+        if !has_token || directory.join("client.pem").exists() {
             return Self::from_directory(directory, server_name);
         }
-        let path = directory.join("authority.pem");
-        let ca_certificate =
-            std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+        let ca_certificate = read_text_file(&directory.join("authority.pem"))?;
         Ok(Self {
             authority: ca_certificate,
             certificate: String::new(),

@@ -12,7 +12,7 @@ use crate::cookies::{
     set_cookie,
 };
 use crate::error::Error;
-use crate::host::{Credential, User};
+use crate::host::{AuthenticationError, Credential, User};
 use crate::i18n::{MessageCatalog, fill, with_language};
 use crate::layout;
 use crate::logins::{Login, LoginHolder, LoginState, LoginStore};
@@ -79,7 +79,7 @@ impl LoginHolder {
 
 impl ConsoleState {
     /// Authenticates the caller by a forwarded token, then the browser's cookies, then the connection.
-    fn authenticate(&self, request: &Request) -> Result<User, String> {
+    fn authenticate(&self, request: &Request) -> Result<User, AuthenticationError> {
         let (headers, connection) = (request.headers(), request.extensions());
         if let Some(token) = bearer_token(headers).filter(|_| self.host.accepts_tokens()) {
             return self.host.authenticate(connection, Credential::Token(token));
@@ -153,8 +153,8 @@ async fn authenticate_and_run(
     let auth_result = site.authenticate(&request);
     let mut response = match auth_result {
         _any if is_cross_site(&request) => Error::invalid_form_token().into_response(),
-        Err(reason) if !is_login => {
-            require_login(&site, request, &FormTokenSeed(seed.clone()), &reason).await
+        Err(error) if !is_login => {
+            require_login(&site, request, &FormTokenSeed(seed.clone()), &error.to_string()).await
         }
         Err(_) => {
             request.extensions_mut().insert(FormTokenSeed(seed.clone()));
@@ -358,8 +358,9 @@ async fn show_login_page(State(site): State<ConsoleState>, request: Request) -> 
     let seed =
         request.extensions().get::<FormTokenSeed>().map(FormTokenSeed::login_form_token).unwrap_or_default();
     // If the browser presents a login that has ended, show the reason.
-    let reason =
+    let error =
         read_request_cookie(request.headers(), LOGIN_COOKIE).and_then(|_| site.authenticate(&request).err());
+    let reason = error.map(|error| error.to_string());
     login_page(&site, &seed, reason.as_deref()).into_response()
 }
 
@@ -388,7 +389,10 @@ async fn login_with_token(State(site): State<ConsoleState>, request: Request) ->
         ))
     } else if is_token {
         site.host.refresh_keys(token).await;
-        site.host.authenticate(&connection, Credential::Token(token)).map(|_| ())
+        site.host
+            .authenticate(&connection, Credential::Token(token))
+            .map(|_| ())
+            .map_err(|error| error.to_string())
     } else {
         Err(MessageCatalog::current().frame.invalid_token.to_owned())
     };
@@ -405,8 +409,8 @@ async fn follow_login_link(
 ) -> Response {
     let holder = site.logins.holder_of_link(&secret);
     let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.credential()));
-    if let Some(Err(reason)) = auth_result {
-        return (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(&reason))).into_response();
+    if let Some(Err(error)) = auth_result {
+        return (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(&error.to_string()))).into_response();
     }
     if let Some((cookie_value, login)) = site.logins.redeem_link(&secret) {
         site.broadcast_login(login);

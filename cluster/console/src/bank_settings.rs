@@ -12,6 +12,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use thiserror::Error;
 
 /// How long the files are cached.
 const CACHE_TTL: Duration = Duration::from_secs(3);
@@ -116,11 +117,20 @@ impl BankSettings {
     }
 }
 
-fn parse_names(text: &str) -> Result<Names, String> {
-    let names: Names = fen_tabular::from_toml(text)?;
+/// The reason why `console.toml` is invalid.
+#[derive(Debug, Error)]
+enum NamesError {
+    #[error(transparent)]
+    Parse(fen_tabular::TomlError),
+    #[error("interbank must begin with https:// or http://")]
+    InterbankUrl,
+}
+
+fn parse_names(text: &str) -> Result<Names, NamesError> {
+    let names: Names = fen_tabular::from_toml(text).map_err(NamesError::Parse)?;
     if names.interbank.as_ref().is_some_and(|url| !url.starts_with("https://") && !url.starts_with("http://"))
     {
-        return Err("interbank must begin with https:// or http://".to_owned());
+        return Err(NamesError::InterbankUrl);
     }
     Ok(names)
 }

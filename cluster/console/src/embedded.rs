@@ -1,6 +1,6 @@
 //! The console for an embedded ledger: a single user with all permissions, and no nodes.
 
-use crate::host::{Credential, Host, User, all_permissions};
+use crate::host::{AuthenticationError, Credential, Host, User, all_permissions};
 use axum::http::Extensions;
 use fen_api::report::ClusterReport;
 use fen_connection::Connection;
@@ -43,12 +43,16 @@ impl EmbeddedHost {
 }
 
 impl Host for EmbeddedHost {
-    fn authenticate(&self, _connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
+    fn authenticate(
+        &self,
+        _connection: &Extensions,
+        proof: Credential<'_>,
+    ) -> Result<User, AuthenticationError> {
         let principal = match proof {
             Credential::Link { principal, .. } => principal,
             Credential::Connection if self.is_open => "",
-            Credential::Connection => return Err("follow the link that `fen console` printed".to_owned()),
-            Credential::Token(_) => return Err("an embedded ledger does not accept tokens".to_owned()),
+            Credential::Connection => return Err(AuthenticationError::LinkRequired),
+            Credential::Token(_) => return Err(AuthenticationError::TokensUnsupported),
         };
         let (books, customers) = (self.books.clone(), self.customers.clone());
         Ok(User {

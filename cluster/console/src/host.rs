@@ -10,6 +10,7 @@ use fen_customers::CustomerFile;
 use futures_util::future::BoxFuture;
 use std::path::PathBuf;
 use std::sync::Arc;
+use thiserror::Error;
 
 /// The credential with which a user authenticates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,6 +26,29 @@ pub enum Credential<'a> {
         /// The certificate with which the link was requested.
         certificate: Option<&'a str>,
     },
+}
+
+/// The reason why a user is not authenticated.
+#[derive(Debug, Error)]
+pub enum AuthenticationError {
+    /// An embedded ledger's console requires a login link.
+    #[error("follow the link that `fen console` printed")]
+    LinkRequired,
+    /// A token was presented to an embedded ledger's console.
+    #[error("an embedded ledger does not accept tokens")]
+    TokensUnsupported,
+    /// The token has a character that an HTTP header cannot carry.
+    #[error("invalid token")]
+    MalformedToken,
+    /// A login link names an invalid principal.
+    #[error(transparent)]
+    InvalidPrincipal(fen_access::PrincipalError),
+    /// The host rejected the token or the certificate, or requires one.
+    #[error(transparent)]
+    Rejected(Box<dyn std::error::Error + Send + Sync>),
+    /// Grants are enforced, and the credential names no principal.
+    #[error("not authenticated: use a certificate from `fen access issue`, a token or a login link")]
+    Anonymous,
 }
 
 /// An authenticated user and the services available to them.
@@ -48,8 +72,12 @@ pub trait Host: Send + Sync + 'static {
     /// Authenticates a request from its connection's extensions and the presented credential.
     ///
     /// # Errors
-    /// Returns a message that explains why authentication failed.
-    fn authenticate(&self, connection: &Extensions, credential: Credential<'_>) -> Result<User, String>;
+    /// Returns the reason why authentication failed, which the login page shows.
+    fn authenticate(
+        &self,
+        connection: &Extensions,
+        credential: Credential<'_>,
+    ) -> Result<User, AuthenticationError>;
 
     /// Returns whether browsers connect over TLS, in which case cookies are restricted to TLS.
     fn is_secure(&self) -> bool;

@@ -11,6 +11,7 @@
 use crate::{NetError, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use thiserror::Error;
 use tokio::time::Instant;
 
 /// How long a start id observed at a node's address stays valid. Nodes are polled once a second, and a
@@ -67,6 +68,31 @@ pub enum PeerRejection {
     Duplicate,
     /// The peer runs on an outdated copy of its disk.
     StaleDisk,
+}
+
+#[derive(Clone, Copy, Debug, Error)]
+enum AdmissionError {
+    #[error(
+        "{0} was replaced or removed, and node ids are never reused: give it a new id and an empty data \
+         directory, then run fen cluster add-node"
+    )]
+    Removed(NodeId),
+    #[error("{}", data_dir_mismatch_message(*.0))]
+    DifferentDataDirectory(NodeId),
+    #[error(
+        "another {0} is running at its address: this instance runs on a copy of its data directory. Stop it"
+    )]
+    Duplicate(NodeId),
+}
+
+impl AdmissionError {
+    fn rejection(self) -> PeerRejection {
+        match self {
+            Self::Removed(_) => PeerRejection::Removed,
+            Self::DifferentDataDirectory(_) => PeerRejection::DifferentDataDirectory,
+            Self::Duplicate(_) => PeerRejection::Duplicate,
+        }
+    }
 }
 
 /// The cluster directory's records of its nodes, keyed by node id.
@@ -174,21 +200,16 @@ impl KnownPeers {
 
     /// Admits the caller as `node`, or returns the rejection reason.
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
-        self.check_admission(node, incarnation).map_err(|(cause, message)| {
-            self.rejected.insert(node.0, (cause, message.clone(), Instant::now()));
+        self.check_admission(node, incarnation).map_err(|error| {
+            let message = error.to_string();
+            self.rejected.insert(node.0, (error.rejection(), message.clone(), Instant::now()));
             NetError::Rejected(message)
         })
     }
 
-    fn check_admission(&self, node: NodeId, incarnation: Incarnation) -> Result<(), (PeerRejection, String)> {
+    fn check_admission(&self, node: NodeId, incarnation: Incarnation) -> Result<(), AdmissionError> {
         if self.removed.contains(&node.0) {
-            return Err((
-                PeerRejection::Removed,
-                format!(
-                    "{node} was replaced or removed, and node ids are never reused: give it a new id and \
-                 an empty data directory, then run fen cluster add-node"
-                ),
-            ));
+            return Err(AdmissionError::Removed(node));
         }
         let data_dir_id = self
             .data_dir_ids
@@ -196,7 +217,7 @@ impl KnownPeers {
             .copied()
             .filter(|data_dir_id| *data_dir_id != 0 && incarnation.data_dir_id != 0);
         if data_dir_id.is_some_and(|data_dir_id| data_dir_id != incarnation.data_dir_id) {
-            return Err((PeerRejection::DifferentDataDirectory, data_dir_mismatch_message(node)));
+            return Err(AdmissionError::DifferentDataDirectory(node));
         }
         let observed = self
             .observed
@@ -205,13 +226,7 @@ impl KnownPeers {
         if incarnation.start_id != 0
             && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id)
         {
-            return Err((
-                PeerRejection::Duplicate,
-                format!(
-                    "another {node} is running at its address: this instance runs on a copy of its data \
-                 directory. Stop it"
-                ),
-            ));
+            return Err(AdmissionError::Duplicate(node));
         }
         Ok(())
     }
@@ -230,7 +245,7 @@ mod tests {
             known
                 .check_admission(NodeId(node), Incarnation { data_dir_id, start_id })
                 .err()
-                .map(|(cause, _message)| cause)
+                .map(AdmissionError::rejection)
         };
         assert_eq!(rejected(&known, 2, 22, 5), None);
         assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");

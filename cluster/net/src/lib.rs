@@ -50,7 +50,7 @@ pub use listener::{ListenerHandle, PeerListener, ResponseQueue, Session, Session
 pub use log_limiter::LogRateLimiter;
 pub use release::{INITIAL_BEHAVIOUR, PeerVersions, ReleaseVersions};
 pub use security::{ClientAcceptor, NODES_NAME, RemoteIdentity, SecurityMode, certificate_names, node_name};
-pub use stale_disk::{DiskHistory, NodeStart, ObservedDisk, ObservedLog};
+pub use stale_disk::{DiskHistory, NodeStart, ObservedDisk, ObservedLog, StaleDiskError};
 pub use transport::{
     Acceptor, BoxedStream, Stream, TcpTransport, Transport, TransportFuture, bind_tcp_listener,
 };

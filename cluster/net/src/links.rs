@@ -16,6 +16,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -26,6 +27,10 @@ const BACKOFF_INITIAL: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 type PendingCalls = Arc<Mutex<HashMap<u64, mpsc::Sender<Frame>>>>;
+
+#[derive(Debug, Error)]
+#[error("the peer sent more responses than requested")]
+struct TooManyResponses;
 
 /// The pool of a node's outbound connections to its peers.
 #[derive(Clone)]
@@ -360,8 +365,8 @@ impl Dialler {
             loop {
                 match frame::read(&mut read_half, self.hello.stream_kind).await {
                     Ok(Some(frame)) => {
-                        if let Err(reason) = self.deliver_response(frame) {
-                            return reason.to_owned();
+                        if let Err(error) = self.deliver_response(frame) {
+                            return error.to_string();
                         }
                     }
                     Ok(None) => return "closed by the peer".to_owned(),
@@ -374,14 +379,14 @@ impl Dialler {
         failure_reason
     }
 
-    fn deliver_response(&self, frame: Frame) -> Result<(), &'static str> {
+    fn deliver_response(&self, frame: Frame) -> Result<(), TooManyResponses> {
         let sender =
             self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
         let Some(sender) = sender else { return Ok(()) };
         match sender.try_send(frame) {
             // A closed channel means that the caller timed out.
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(()),
-            Err(mpsc::error::TrySendError::Full(_)) => Err("the peer sent more responses than requested"),
+            Err(mpsc::error::TrySendError::Full(_)) => Err(TooManyResponses),
         }
     }
 }

@@ -29,7 +29,7 @@
 //! that the active version does not support.
 
 use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
-use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk};
+use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk, StaleDiskError};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -103,7 +103,7 @@ impl PeerVersions {
 
     /// Returns a receiver that yields the reason once a peer detects that this node runs on a stale copy of
     /// its disk.
-    pub fn stale_disk(&self) -> watch::Receiver<Option<String>> {
+    pub fn stale_disk(&self) -> watch::Receiver<Option<StaleDiskError>> {
         self.disk.stale()
     }
 
@@ -111,7 +111,7 @@ impl PeerVersions {
     ///
     /// # Errors
     /// Returns the reason if the node is known to run on a stale copy of its disk.
-    pub fn start_participating(&self) -> Result<(), String> {
+    pub fn start_participating(&self) -> Result<(), StaleDiskError> {
         self.disk.start_participating()
     }
 
@@ -147,7 +147,8 @@ impl PeerVersions {
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
         match self.disk.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
-            Some(StaleDisk::Peer(reason)) => {
+            Some(StaleDisk::Peer(error)) => {
+                let reason = error.to_string();
                 self.lock_peers().mark_stale(nodes.1, reason.clone());
                 NetError::Security(reason)
             }
@@ -157,8 +158,9 @@ impl PeerVersions {
 
     fn reject_stale_disk(&self, peer: NodeId, stale: StaleDisk) -> NetError {
         match stale {
-            StaleDisk::Local(reason) => NetError::Rejected(reason),
-            StaleDisk::Peer(reason) => {
+            StaleDisk::Local(error) => NetError::Rejected(error.to_string()),
+            StaleDisk::Peer(error) => {
+                let reason = error.to_string();
                 self.lock_peers().mark_stale(peer, reason.clone());
                 NetError::Rejected(reason)
             }

@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use thiserror::Error;
 use tokio::sync::watch;
 
 /// Maximum number of groups in a hello: the maximum number of shards, plus the cluster directory.
@@ -69,12 +70,46 @@ pub trait DiskHistory: Send + Sync + Debug {
     fn missing_state(&self, observed: &ObservedDisk) -> Option<String>;
 }
 
+/// The evidence that a node runs on a stale copy of its disk.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum StaleDiskError {
+    /// The disk lacks state that another node has observed.
+    #[error("{}", rejection_message(*.node, &format!("{observer} has seen {missing}")))]
+    MissingState {
+        /// The node with the stale disk.
+        node: NodeId,
+        /// The node that observed the state.
+        observer: NodeId,
+        /// The state, as described by [`DiskHistory::missing_state`].
+        missing: String,
+    },
+    /// The node presented an earlier start than another node has observed.
+    #[error("{}", rejection_message(*.node, &format!("{observer} has seen a later start of that node, number {start_number}")))]
+    EarlierStart {
+        /// The node with the stale disk.
+        node: NodeId,
+        /// The node that observed the later start.
+        observer: NodeId,
+        /// The number of the later start.
+        start_number: u64,
+    },
+    /// The node's own hello declares that its disk is stale.
+    #[error("{}", rejection_message(*.0, "a peer has reported this to it"))]
+    Declared(NodeId),
+    /// A peer rejected a hello because of a stale disk.
+    #[error("{reason}")]
+    HelloRejected {
+        /// The reason in the rejection frame, which carries only a text.
+        reason: String,
+    },
+}
+
 /// Identifies the node whose disk is older than previously observed.
 pub(crate) enum StaleDisk {
     /// This node's disk is stale.
-    Local(String),
+    Local(StaleDiskError),
     /// The peer's disk is stale.
-    Peer(String),
+    Peer(StaleDiskError),
 }
 
 fn rejection_message(node: NodeId, cause: &str) -> String {
@@ -92,7 +127,7 @@ fn rejection_message(node: NodeId, cause: &str) -> String {
 pub(crate) struct LocalDisk {
     history: Option<Arc<dyn DiskHistory>>,
     /// The reason why the disk is stale, once that is known.
-    stale: Arc<watch::Sender<Option<String>>>,
+    stale: Arc<watch::Sender<Option<StaleDiskError>>>,
     /// Whether the node may have voted or accepted entries since this start.
     is_participating: Arc<AtomicBool>,
     peers: Arc<Mutex<BTreeMap<NodeId, PeerStartRollbackState>>>,
@@ -119,12 +154,12 @@ impl LocalDisk {
         Self { history: Some(history), ..Self::default() }
     }
 
-    pub(crate) fn stale(&self) -> watch::Receiver<Option<String>> {
+    pub(crate) fn stale(&self) -> watch::Receiver<Option<StaleDiskError>> {
         self.stale.subscribe()
     }
 
     /// Marks this start as participating, or returns the reason if its disk is known to be stale.
-    pub(crate) fn start_participating(&self) -> Result<(), String> {
+    pub(crate) fn start_participating(&self) -> Result<(), StaleDiskError> {
         let stale = self.stale.borrow();
         if stale.is_none() {
             self.is_participating.store(true, Ordering::SeqCst);
@@ -136,7 +171,7 @@ impl LocalDisk {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn mark_stale(&self, reason: String) -> StaleDisk {
+    fn mark_stale(&self, reason: StaleDiskError) -> StaleDisk {
         self.stale.send_if_modified(|known| {
             let is_new = known.is_none();
             known.get_or_insert_with(|| reason.clone());
@@ -170,10 +205,12 @@ impl LocalDisk {
         let start =
             NodeStart { data_dir_id: identity.data_dir_id, number: trailer.number, nonce: identity.start_id };
         let Some(history) = &self.history else { return Ok(start) };
-        if let Some(missing_state) = history.missing_state(&trailer.observed) {
-            return Err(
-                self.mark_stale(rejection_message(local, &format!("{peer} has seen {missing_state}")))
-            );
+        if let Some(missing) = history.missing_state(&trailer.observed) {
+            return Err(self.mark_stale(StaleDiskError::MissingState {
+                node: local,
+                observer: peer,
+                missing,
+            }));
         }
         if trailer.is_void {
             let mut peers = self.lock_peers();
@@ -184,14 +221,15 @@ impl LocalDisk {
             }
         }
         if trailer.is_stale {
-            return Err(StaleDisk::Peer(rejection_message(peer, "a peer has reported this to it")));
+            return Err(StaleDisk::Peer(StaleDiskError::Declared(peer)));
         }
         let observed = history.observed(peer).start;
         let is_older = start.number < observed.number
             || start.number == observed.number && start.nonce != observed.nonce;
         if start.number != 0 && start.data_dir_id == observed.data_dir_id && is_older {
-            let cause = format!("{local} has seen a later start of that node, number {}", observed.number);
-            return Err(StaleDisk::Peer(rejection_message(peer, &cause)));
+            let error =
+                StaleDiskError::EarlierStart { node: peer, observer: local, start_number: observed.number };
+            return Err(StaleDisk::Peer(error));
         }
         Ok(start)
     }
@@ -222,10 +260,11 @@ impl LocalDisk {
 
     /// Determines whether a peer's rejection concerns a stale disk, and if so, which node's.
     pub(crate) fn parse_rejection(&self, (local, peer): (NodeId, NodeId), reason: &str) -> Option<StaleDisk> {
+        let error = || StaleDiskError::HelloRejected { reason: reason.to_owned() };
         if is_stale_disk(reason, local) {
-            return Some(self.mark_stale(reason.to_owned()));
+            return Some(self.mark_stale(error()));
         }
-        is_stale_disk(reason, peer).then(|| StaleDisk::Peer(reason.to_owned()))
+        is_stale_disk(reason, peer).then(|| StaleDisk::Peer(error()))
     }
 }
 
@@ -324,9 +363,10 @@ mod tests {
         assert!(presented(8, 80).is_ok(), "the next start is accepted");
         assert!(presented(0, 90).is_ok(), "an earlier release does not count starts");
         for (number, token) in [(6, 60), (7, 71)] {
-            let Err(StaleDisk::Peer(reason)) = presented(number, token) else {
+            let Err(StaleDisk::Peer(error)) = presented(number, token) else {
                 panic!("start {number} should be stale")
             };
+            let reason = error.to_string();
             assert!(
                 reason.starts_with("node 1 runs on an older copy of its disk: node 3 has seen"),
                 "{reason}"
@@ -345,7 +385,7 @@ mod tests {
                 .stale()
                 .borrow()
                 .as_ref()
-                .is_some_and(|reason| reason.contains("node 1 has seen start 5"))
+                .is_some_and(|reason| reason.to_string().contains("node 1 has seen start 5"))
         );
         let other = test_local_disk(start(2, 20), NodeStart::default());
         assert!(
@@ -369,7 +409,9 @@ mod tests {
                 if is_participating {
                     copy.start_participating().unwrap();
                 }
-                copy.mark_stale("another peer knows better".to_owned());
+                copy.mark_stale(StaleDiskError::HelloRejected {
+                    reason: "another peer knows better".to_owned(),
+                });
                 assert!(copy.start_participating().is_err());
                 assert!(check_peer(&local_disk, &copy, 99).is_err());
                 // Its response to another hello may arrive late.

@@ -39,7 +39,7 @@ mod lease;
 mod log;
 mod log_commands;
 mod log_writer;
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 pub mod mutations;
 #[cfg(not(test))]
 mod network;
@@ -70,7 +70,7 @@ pub use group::ReplicationGroup;
 pub use inbox::{IncomingSnapshot, SnapshotInbox};
 pub use log_writer::LogWriter;
 #[cfg(not(test))]
-pub use receive::{ForwardHandler, GroupRegistry, forward_to_leader};
+pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};
 pub use state_machine::{
     CheckpointProgress, ResponseRecipient, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
 };

@@ -11,7 +11,7 @@ use crate::executor::{Executor, JobReceiver, JobSender, QueueClosed};
 use crate::idle::IdleGroups;
 use crate::log::GroupLog;
 use crate::log_commands::{CompletionNotifier, LogCommand};
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 use crate::mutations::{self, InjectableBug};
 use crate::peer_logs::PeerLogs;
 use crate::tail::{SharedTail, TailState};
@@ -71,7 +71,7 @@ impl LogWriter {
     ) -> Result<Self, WalError> {
         let mut states: HashMap<GroupId, TailState> = HashMap::new();
         let mut visit = |position: FramePosition, frame: RecoveredFrame<'_>| {
-            apply_recovered_frame(&mut states, position, &frame).map_err(|error| error.to_string())
+            apply_recovered_frame(&mut states, position, &frame).map_err(Into::into)
         };
         let (wal, recovery) = Wal::open(disk, directory, options, SegmentNumber::FIRST, &mut visit)?;
         if recovery.torn.is_some() {
@@ -293,7 +293,7 @@ impl LogWorker {
                         self.ensure_reserve()?;
                     }
                     has_unflushed = self.staged.is_empty();
-                    #[cfg(feature = "planted")]
+                    #[cfg(feature = "mutations")]
                     if mutations::is_injected(InjectableBug::AckedBeforeDurable) {
                         self.acknowledge_early();
                         has_unflushed = true;
@@ -343,7 +343,7 @@ impl LogWorker {
         Ok(())
     }
 
-    #[cfg(feature = "planted")]
+    #[cfg(feature = "mutations")]
     fn acknowledge_early(&mut self) {
         for staged in &mut self.staged {
             let placeholder = CompletionNotifier::Waiting(tokio::sync::oneshot::channel().0);
@@ -377,11 +377,11 @@ impl LogWorker {
                 }
                 self.staged.push(StagedWrite { done, positions: Some(positions) });
             }
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             LogCommand::Vote { completion: done, .. } if mutations::is_injected(InjectableBug::LostVote) => {
                 done.complete(Ok(()));
             }
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             LogCommand::Truncate { .. } if mutations::is_injected(InjectableBug::ForgottenTruncation) => {}
             LogCommand::Vote { group, vote, purged_terms: freed, completion: done } => {
                 let mut encoder = BytesWriter::default();
@@ -468,7 +468,7 @@ impl LogWorker {
     ) -> Result<(), WalError> {
         tracing::debug!(group = group.0, up_to = up_to.index, "purging log entries");
         let index = LogIndex::new(up_to.index);
-        #[cfg(feature = "planted")]
+        #[cfg(feature = "mutations")]
         let index =
             LogIndex::new(index.get() + u64::from(mutations::is_injected(InjectableBug::PurgeOffByOne)));
         let purge = WalControl::Purge { group: wal::GroupId::new(group.0), up_to: index, term: up_to.term };

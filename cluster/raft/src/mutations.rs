@@ -1,5 +1,5 @@
 //! Injected bugs that the simulator must detect. This file and all its call sites are compiled only with the
-//! `planted` feature, which only the simulator enables, and only to test its oracles.
+//! `mutations` feature, which only the simulator enables, and only to test its oracles.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 

@@ -40,14 +40,17 @@ const TRANSFER_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between keepalives to the sender while a snapshot is being installed.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The error of a [`ForwardHandler`]. The peer receives its message.
+pub type ForwardHandlerError = Box<dyn std::error::Error + Send + Sync>;
+
 /// Handles client requests forwarded by peers.
 pub trait ForwardHandler: Send + Sync + 'static {
-    /// Returns the encoded response, or an error message.
+    /// Returns the encoded response.
     fn serve(
         &self,
         group: GroupId,
         request: Bytes,
-    ) -> Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>>;
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, ForwardHandlerError>> + Send>>;
 }
 
 /// Forwards a client request to the leader of its group.
@@ -255,7 +258,7 @@ impl PeerSession {
         tokio::spawn(async move {
             match serving.await {
                 Ok(response) => drop(reply.send(kind::FORWARD, FrameBody::from(response)).await),
-                Err(reason) => reply.send_failure(&reason).await,
+                Err(error) => reply.send_failure(&error.to_string()).await,
             }
             drop(permit);
         });

@@ -11,7 +11,7 @@ use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
 use crate::lease::LeaderContact;
 use crate::log::{GroupLog, leader_missing_entries_message};
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 use crate::mutations::{self, InjectableBug};
 use crate::network::PeerClientFactory;
 use crate::replay::ReplayBacklog;
@@ -157,7 +157,7 @@ impl Replica {
 
     pub(crate) fn read_linearizable(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
         Box::pin(async move {
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             if mutations::is_injected(InjectableBug::StaleRead) && self.status().is_leader {
                 return self.read_local(query).await;
             }
@@ -352,7 +352,7 @@ fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         allow_log_reversion: Some(true),
         ..Config::default()
     };
-    #[cfg(feature = "planted")]
+    #[cfg(feature = "mutations")]
     let config = Config {
         enable_leader_restore: Some(mutations::is_injected(InjectableBug::LeaderRestored)),
         ..config

@@ -6,9 +6,9 @@
 use bytes::Bytes;
 use fen_net::{ClusterId, LinkPool, ListenerHandle, NodeId, PeerListener, SecurityMode};
 use fen_raft::{
-    CheckpointProgress, EntryBatch, Executor, ForwardHandler, GroupContext, GroupError, GroupId,
-    GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming, ReplicationGroup,
-    ResponseRecipient, SnapshotInbox, SnapshotMark, StateMachine, StateSnapshot,
+    CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext, GroupError,
+    GroupId, GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming,
+    ReplicationGroup, ResponseRecipient, SnapshotInbox, SnapshotMark, StateMachine, StateSnapshot,
 };
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -101,8 +101,8 @@ impl ForwardHandler for RejectingHandler {
         &self,
         _group: GroupId,
         _request: Bytes,
-    ) -> Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>> {
-        Box::pin(async { Err("forwarded requests are not supported in this test".to_owned()) })
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, ForwardHandlerError>> + Send>> {
+        Box::pin(async { Err("forwarded requests are not supported in this test".into()) })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The `[balancer]` section of a node's configuration, and the validation of its zone.
 
+use crate::error::ConfigError;
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of a zone's name, as for a Kubernetes label.
@@ -26,20 +27,20 @@ impl Default for BalancerConfig {
 }
 
 impl BalancerConfig {
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), ConfigError> {
         if self.lost_seconds == 0 || self.split_seconds == 0 {
-            return Err("balancer: lost_seconds and split_seconds must be at least 1".to_owned());
+            return Err(ConfigError::ZeroGracePeriod);
         }
         Ok(())
     }
 }
 
-pub(super) fn check_zone(zone: &str) -> Result<(), String> {
+pub(super) fn check_zone(zone: &str) -> Result<(), ConfigError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if (1..=ZONE_BYTES_MAX).contains(&zone.len()) && zone.bytes().all(is_allowed) {
         return Ok(());
     }
-    Err(format!("zone: must be 1 to {ZONE_BYTES_MAX} ASCII letters, digits, '-', '_' or '.'"))
+    Err(ConfigError::InvalidZone { bytes_max: ZONE_BYTES_MAX })
 }
 
 impl super::Config {
@@ -47,7 +48,7 @@ impl super::Config {
     ///
     /// # Errors
     /// Returns an error if the name is invalid.
-    pub fn with_zone(self, zone: &str) -> Result<Self, String> {
+    pub fn with_zone(self, zone: &str) -> Result<Self, ConfigError> {
         check_zone(zone)?;
         Ok(Self { zone: Some(zone.to_owned()), ..self })
     }

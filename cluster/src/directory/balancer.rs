@@ -5,6 +5,7 @@
 //! balancer paused. A change by the balancer names the revision on which it was planned, and is rejected if an
 //! operator or another leader has acted since.
 
+use super::error::ChangeError;
 use super::{Directory, is_default};
 use fen_access::Operation;
 use fen_book::Behaviour;
@@ -111,11 +112,11 @@ impl Directory {
         replicas.iter().filter(|replica| self.zone_of(**replica) == self.zone_of(node)).count()
     }
 
-    pub(super) fn change_balancer(&mut self, change: BalancerChange) -> Result<(), String> {
+    pub(super) fn change_balancer(&mut self, change: BalancerChange) -> Result<(), ChangeError> {
         if let BalancerChange::Move { revision, .. } | BalancerChange::Finish { revision } = change
             && revision != self.balancer.revision
         {
-            return Err("the balancer's plan is out of date".to_owned());
+            return Err(ChangeError::StaleBalancerPlan);
         }
         let state = &mut self.balancer;
         state.revision += 1;
@@ -199,7 +200,7 @@ mod tests {
         assert_eq!((&undisturbed.shards[0].wanted[..], undisturbed.balancer.hold), (&[1, 3, 5][..], None));
 
         directory.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
-        assert!(directory.clone().change_balancer(planned).unwrap_err().contains("out of date"));
+        assert!(matches!(directory.clone().change_balancer(planned), Err(ChangeError::StaleBalancerPlan)));
         assert!(directory.balancer.hold.as_ref().unwrap().covers_all);
         directory.apply_change(DirectoryChange::Join { node: 6, entry: sample_node_entry(6) }).unwrap();
         let hold = directory.balancer.hold.unwrap();

@@ -4,6 +4,10 @@
 //! linked chain is never split, so all its events must belong to one shard. With a single shard, nothing is
 //! split or copied.
 
+mod error;
+
+pub use error::BatchError;
+
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::steps::{
     CROSS_SHARD, LEDGER_INITIATED, mark_cross_shard, mark_ledger_initiated,
@@ -43,21 +47,20 @@ enum EventTarget {
     Everywhere,
 }
 
-fn not_initialised() -> String {
-    "the cluster has not been initialised yet".to_owned()
-}
-
 /// Splits a batch of accounts. The bank's own accounts go to every shard.
-pub fn split_accounts_by_shard(directory: &Directory, records: &[u8]) -> Result<BatchPartsByShard, String> {
+pub fn split_accounts_by_shard(
+    directory: &Directory,
+    records: &[u8],
+) -> Result<BatchPartsByShard, BatchError> {
     let mut targets = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut linked = Vec::with_capacity(targets.capacity());
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
-    let first = *groups.first().ok_or_else(not_initialised)?;
+    let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     for record in records.chunks_exact(RECORD_BYTES) {
-        let account = Account::read_from_bytes(record).map_err(|_| "invalid account record size")?;
+        let account = Account::read_from_bytes(record).map_err(|_| BatchError::AccountSize)?;
         targets.push(match home::home(account.id) {
             Home::Slot(slot) => {
-                EventTarget::Shard(directory.shard_of_slot(slot).ok_or_else(not_initialised)?)
+                EventTarget::Shard(directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?)
             }
             Home::Everywhere => EventTarget::Everywhere,
             // No account can have such an id, so any shard can reject it.
@@ -73,19 +76,16 @@ pub fn split_accounts_by_shard(directory: &Directory, records: &[u8]) -> Result<
 pub fn split_openings_by_shard(
     directory: &Directory,
     records: &[u8],
-) -> Result<(usize, BatchPartsByShard), String> {
+) -> Result<(usize, BatchPartsByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
-    let first = *groups.first().ok_or_else(not_initialised)?;
+    let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
     for (event, record) in records.chunks_exact(size_of::<AccountOpening>()).enumerate() {
-        let opening = AccountOpening::read_from_bytes(record).map_err(|_| "invalid opening record size")?;
+        let opening = AccountOpening::read_from_bytes(record).map_err(|_| BatchError::OpeningSize)?;
         let group = match home::home(opening.account.id) {
-            Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_initialised)?,
+            Home::Slot(slot) => directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?,
             Home::Everywhere if groups.len() > 1 => {
-                return Err(format!(
-                    "openings[{event}].account.id: the bank's own accounts are spread over all \
-                     shards; open the account without a limit or balance, then post transfers"
-                ));
+                return Err(BatchError::OpeningOfBankAccount { event });
             }
             Home::Everywhere | Home::Inherited => first,
         };
@@ -93,10 +93,7 @@ pub fn split_openings_by_shard(
             && let Home::Slot(slot) = home::home(opening.contra_account_id)
             && directory.shard_of_slot(slot) != Some(group)
         {
-            return Err(format!(
-                "openings[{event}].contra_account_id: is on another shard; use one of the bank's own \
-                 accounts"
-            ));
+            return Err(BatchError::ContraAccountOnOtherShard { event });
         }
         targets.push(EventTarget::Shard(group));
         linked.push(opening.account.flags.contains(AccountFlags::LINKED));
@@ -109,19 +106,16 @@ pub fn split_openings_by_shard(
 pub fn split_limit_changes_by_shard(
     directory: &Directory,
     records: &[u8],
-) -> Result<(usize, BatchPartsByShard), String> {
+) -> Result<(usize, BatchPartsByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
-    let first = *groups.first().ok_or_else(not_initialised)?;
+    let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let mut targets = Vec::new();
     for (event, record) in records.chunks_exact(size_of::<LimitChange>()).enumerate() {
-        let change = LimitChange::read_from_bytes(record).map_err(|_| "a limit's size")?;
+        let change = LimitChange::read_from_bytes(record).map_err(|_| BatchError::LimitSize)?;
         targets.push(EventTarget::Shard(match home::home(change.account_id) {
-            Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_initialised)?,
+            Home::Slot(slot) => directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?,
             Home::Everywhere if groups.len() > 1 => {
-                return Err(format!(
-                    "changes[{event}].account_id: the bank's own accounts are spread over all shards \
-                     and cannot have a limit"
-                ));
+                return Err(BatchError::LimitOnBankAccount { event });
             }
             Home::Everywhere | Home::Inherited => first,
         }));
@@ -140,9 +134,9 @@ pub fn split_chain_ends_by_shard(
     directory: &Directory,
     records: &[u8],
     found: &BTreeMap<TransferId, GroupId>,
-) -> Result<(usize, BatchPartsByShard), String> {
+) -> Result<(usize, BatchPartsByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
-    let first = *groups.first().ok_or_else(not_initialised)?;
+    let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let pendings = chains_to_find(records);
     let targets: Vec<EventTarget> =
         pendings.iter().map(|id| EventTarget::Shard(found.get(id).copied().unwrap_or(first))).collect();
@@ -208,13 +202,14 @@ pub fn split_transfers_by_shard(
     records: &[u8],
     found: &BTreeMap<TransferId, GroupId>,
     rejected: &BTreeSet<usize>,
-) -> Result<SplitTransferBatch, String> {
-    let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_initialised)?;
+) -> Result<SplitTransferBatch, BatchError> {
+    let first =
+        directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
     let mut events = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut opened = BTreeMap::new();
     for record in records.chunks_exact(RECORD_BYTES) {
-        let transfer = Transfer::read_from_bytes(record).map_err(|_| "a transfer's size")?;
-        let shard = |slot| directory.shard_of_slot(slot).ok_or_else(not_initialised);
+        let transfer = Transfer::read_from_bytes(record).map_err(|_| BatchError::TransferSize)?;
+        let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
         let route = match home::path(&transfer) {
             Path::Within(slot) => TransferRoute::Local(shard(slot)?),
             Path::Between(debit, credit) => {
@@ -263,9 +258,10 @@ pub fn split_transfers_by_shard(
 pub fn group_payments_by_payer_shard(
     directory: &Directory,
     payments: &[Transfer],
-) -> Result<BatchPartsByShard, String> {
-    let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_initialised)?;
-    let shard = |slot| directory.shard_of_slot(slot).ok_or_else(not_initialised);
+) -> Result<BatchPartsByShard, BatchError> {
+    let first =
+        directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
+    let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
     let mut parts = BatchPartsByShard::new();
     for (event, payment) in payments.iter().enumerate() {
         let payment = mark_ledger_initiated(payment);
@@ -305,7 +301,7 @@ impl TransferRoute {
 impl SplitTransferBatch {
     /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
     /// names the cross-shard event.
-    pub fn require_local(self) -> Result<(BatchPartsByShard, Vec<UnroutedTransfers>), String> {
+    pub fn require_local(self) -> Result<(BatchPartsByShard, Vec<UnroutedTransfers>), BatchError> {
         let unrouted = self
             .unrouted
             .iter()
@@ -313,10 +309,7 @@ impl SplitTransferBatch {
             .map(|unrouted| unrouted.events.start);
         match unrouted.or(self.first_cross_shard) {
             None => Ok((self.parts, self.unrouted)),
-            Some(event) => Err(format!(
-                "event {event} is a cross-shard transfer or is linked across shards, so its \
-                 resulting balances cannot be read atomically; send it without requesting receipts"
-            )),
+            Some(event) => Err(BatchError::ReceiptsAcrossShards { event }),
         }
     }
 
@@ -365,19 +358,16 @@ impl SplitTransferBatch {
             part.is_cross_shard |= record.flags.intersects(ends.with(CROSS_SHARD));
             part.records.put_slice(record.as_bytes());
             part.events.push(event);
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             inject_lost_fen(part, event);
         }
     }
 }
 
-fn check_chains_are_local(targets: &[EventTarget], linked: &[bool]) -> Result<(), String> {
+fn check_chains_are_local(targets: &[EventTarget], linked: &[bool]) -> Result<(), BatchError> {
     for (event, (pair, linked)) in targets.windows(2).zip(linked).enumerate() {
         if *linked && pair[0] != pair[1] {
-            return Err(format!(
-                "events {event} and {} are linked but belong to different shards: a chain is atomic within one shard",
-                event + 1
-            ));
+            return Err(BatchError::ChainAcrossShards { event });
         }
     }
     Ok(())
@@ -395,7 +385,7 @@ fn group_by_shard(
             let part = parts.entry(group).or_default();
             part.records.put_slice(record);
             part.events.push(event);
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             inject_lost_fen(part, event);
         };
         match target {
@@ -406,7 +396,7 @@ fn group_by_shard(
     parts
 }
 
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 fn inject_lost_fen(part: &mut BatchPart, event: usize) {
     if event > 0
         && fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::LostFen)
@@ -422,7 +412,7 @@ fn inject_lost_fen(part: &mut BatchPart, event: usize) {
 }
 
 /// Returns an error if a client's records reference a clearing account. Those are internal to the cluster.
-pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), String> {
+pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), BatchError> {
     let id = |record: &[u8], offset: usize| {
         let bytes = record.get(offset..offset + 16).and_then(|bytes| bytes.first_chunk::<16>());
         AccountId::new(bytes.map_or(0, |bytes| u128::from_le_bytes(*bytes)))
@@ -430,10 +420,7 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
     let offsets: &[usize] = if kind_number == kind::CREATE_ACCOUNTS { &[0] } else { &[16, 32] };
     for (event, record) in records.chunks_exact(RECORD_BYTES).enumerate() {
         if offsets.iter().any(|offset| is_clearing(id(record, *offset))) {
-            return Err(format!(
-                "event {event} references a cross-shard clearing account, which is reserved for the \
-                 cluster's internal use"
-            ));
+            return Err(BatchError::ClearingAccount { event });
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! Changes to the cluster directory and their validation rules. They apply identically on every node, and a
 //! rejection carries a reason.
 
+use super::error::{ChangeError, UndecodableChange};
 use super::{
     BalancerChange, Directory, NodeEntry, ProductEntry, ShardEntry, SiteChange, SplitChange, is_default,
 };
@@ -207,20 +208,19 @@ impl DirectoryChange {
     }
 
     /// Decodes a change from the log, or returns why this release cannot read it.
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(bytes)
-            .map_err(|error| format!("cannot decode a cluster directory change: {error}"))
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, UndecodableChange> {
+        Ok(serde_json::from_slice(bytes)?)
     }
 }
 
 impl Directory {
     /// Applies a change, or returns the reason for rejecting it. After a rejection, this directory value must
     /// be discarded.
-    pub(crate) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), String> {
+    pub(crate) fn apply_change(&mut self, change: DirectoryChange) -> Result<(), ChangeError> {
         if !matches!(change, DirectoryChange::Found { .. } | DirectoryChange::FoundAtVersion { .. })
             && !self.is_initialised()
         {
-            return Err("the cluster has not been initialised yet: run fen cluster init".to_owned());
+            return Err(ChangeError::NotInitialised);
         }
         match change {
             DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
@@ -300,7 +300,7 @@ impl Directory {
                 self.closed_through = self.closed_through.max(Some(through));
                 Ok(())
             }
-            DirectoryChange::Access(change) => self.access.apply_change(*change),
+            DirectoryChange::Access(change) => self.access.apply_change(*change).map_err(ChangeError::Access),
             DirectoryChange::Site(change) => self.change_site(*change),
             DirectoryChange::Asked { by, change } => {
                 self.authorise_change(&by, &change)?;
@@ -309,28 +309,26 @@ impl Directory {
         }
     }
 
-    pub(super) fn shard_mut(&mut self, group: u32) -> Result<&mut ShardEntry, String> {
-        let unknown = || format!("there is no shard {group}");
+    pub(super) fn shard_mut(&mut self, group: u32) -> Result<&mut ShardEntry, ChangeError> {
+        let unknown = ChangeError::UnknownShard { group };
         let open_split = self
             .shard_split
             .as_mut()
             .filter(|shard_split| shard_split.end.is_none())
             .map(|shard_split| &mut shard_split.shard);
-        self.shards.iter_mut().chain(open_split).find(|shard| shard.group == group).ok_or_else(unknown)
+        self.shards.iter_mut().chain(open_split).find(|shard| shard.group == group).ok_or(unknown)
     }
 
-    fn put_product(&mut self, product: ProductEntry) -> Result<(), String> {
+    fn put_product(&mut self, product: ProductEntry) -> Result<(), ChangeError> {
         let last = self.products.iter().rev().find(|other| other.id == product.id);
         if last == Some(&product) {
             return Ok(());
         }
         if last.is_some_and(|last| last.ledger != product.ledger) {
-            return Err("ledger_must_not_change".to_owned());
+            return Err(ChangeError::CurrencyChanged);
         }
         if self.products.len() >= PRODUCTS_MAX {
-            return Err(format!(
-                "a cluster can store at most {PRODUCTS_MAX} products, counting each version"
-            ));
+            return Err(ChangeError::TooManyProducts { max: PRODUCTS_MAX });
         }
         self.products.push(product);
         Ok(())
@@ -429,14 +427,26 @@ mod tests {
             "no more than three replicas"
         );
         let rejected = |change| directory.clone().apply_change(change).unwrap_err();
-        assert!(rejected(DirectoryChange::Join { node: 4, entry: sample_node_entry(50) }).contains("taken"));
-        assert!(
-            rejected(DirectoryChange::Join { node: 5, entry: sample_node_entry(40) })
-                .contains("node 4 already uses one")
-        );
-        assert!(rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }).contains("has no replica"));
-        assert!(rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 }).contains("already"));
-        assert!(rejected(DirectoryChange::Move { group: 9, from: 1, to: 4 }).contains("no shard 9"));
+        assert!(matches!(
+            rejected(DirectoryChange::Join { node: 4, entry: sample_node_entry(50) }),
+            ChangeError::NodeIdTaken { node: 4 }
+        ));
+        assert!(matches!(
+            rejected(DirectoryChange::Join { node: 5, entry: sample_node_entry(40) }),
+            ChangeError::JoinAddressTaken { node: 5, other: 4 }
+        ));
+        assert!(matches!(
+            rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 }),
+            ChangeError::ReplicaExists { node: 2, group: 1 }
+        ));
+        assert!(matches!(
+            rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }),
+            ChangeError::NoReplica { node: 4, group: 1 }
+        ));
+        assert!(matches!(
+            rejected(DirectoryChange::Move { group: 9, from: 1, to: 4 }),
+            ChangeError::UnknownShard { group: 9 }
+        ));
         let move_replica = DirectoryChange::Move { group: 1, from: 1, to: 4 };
         directory.apply_change(move_replica.clone()).unwrap();
         directory.apply_change(move_replica).unwrap();
@@ -468,7 +478,7 @@ mod tests {
         directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
         directory.apply_change(replace).unwrap();
         let rejoin = directory.apply_change(DirectoryChange::Join { node: 2, entry: sample_node_entry(90) });
-        assert!(rejoin.unwrap_err().contains("never used"));
+        assert!(matches!(rejoin, Err(ChangeError::NodeIdTaken { node: 2 })));
     }
 
     #[test]
@@ -479,9 +489,10 @@ mod tests {
         directory.apply_change(add(4)).unwrap();
         assert!(directory.shard_split.is_some(), "a retry refers to the same split");
         let other = DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 2 };
-        assert!(
-            directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being created")
-        );
+        assert!(matches!(
+            directory.clone().apply_change(other.clone()),
+            Err(ChangeError::SplitInProgress { group: 3 })
+        ));
         assert_eq!(
             (directory.shards.len(), directory.all_shard_entries().count()),
             (2, 3),
@@ -496,7 +507,10 @@ mod tests {
         assert_eq!(aborted.all_shard_entries().count(), 2);
         assert!(aborted.clone().apply_change(other).is_err(), "the parent must resume first");
         aborted.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
-        assert!(aborted.clone().apply_change(add(3)).unwrap_err().contains("the next shard is 4"));
+        assert!(matches!(
+            aborted.clone().apply_change(add(3)),
+            Err(ChangeError::InvalidShardNumber { next: 4 })
+        ));
         // Once the other replicas have the copy, that node is replaced like any other.
         directory.apply_change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
         directory.apply_change(DirectoryChange::ReplicasReady { group: 3 }).unwrap();
@@ -527,7 +541,8 @@ mod tests {
             directory.apply_change(product(156, command)).unwrap();
         }
         assert_eq!(directory.products.len(), 3, "the current version is not stored again");
-        assert_eq!(directory.apply_change(product(840, "cc")), Err("ledger_must_not_change".into()));
+        let rejection = directory.apply_change(product(840, "cc")).unwrap_err();
+        assert_eq!(rejection.to_string(), "ledger_must_not_change");
         directory.apply_change(DirectoryChange::ProductsRegistered { group: 1, count: 99 }).unwrap();
         assert_eq!(directory.shards[0].shelved, 3);
     }

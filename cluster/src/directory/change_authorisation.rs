@@ -4,6 +4,7 @@
 //!
 //! Grant changes carry their own caller and follow their own rules: see [`fen_access::access`].
 
+use super::error::ChangeError;
 use super::{Directory, DirectoryChange};
 use crate::command_subjects::payment_file_operation;
 use fen_access::check::EventAttributes;
@@ -60,13 +61,9 @@ pub(super) fn find_standing_instruction<'a>(registry: &'a Batches, name: &str) -
 
 impl Directory {
     /// Checks that the given callers are authorised to make a change.
-    pub(super) fn authorise_change(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
-        self.authorise_callers(by, change.access_operation(), change.scope_attributes()).map_err(
-            |rejection| {
-                let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-                fen_access::denial::encode(&rejection.to_string(), needs_approval)
-            },
-        )
+    pub(super) fn authorise_change(&self, by: &str, change: &DirectoryChange) -> Result<(), ChangeError> {
+        self.authorise_callers(by, change.access_operation(), change.scope_attributes())
+            .map_err(ChangeError::Unauthorised)
     }
 
     /// Checks that the given callers are authorised to send a command to the payment file registry. The

@@ -11,6 +11,7 @@ use crate::command_subjects::{
     moved_by_orders, moved_by_records, records_operation,
 };
 use crate::directory::{Directory, DirectoryChange};
+use crate::error::BoxError;
 use crate::shard::kind;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -34,6 +35,7 @@ use fen_terms::shown::{currency, unsigned_money};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use thiserror::Error;
 
 /// Maximum number of events described individually. The rest are only counted.
 pub(crate) const DESCRIBED_EVENTS_MAX: usize = 5;
@@ -429,22 +431,32 @@ pub(crate) enum DecodedProposal {
     Change(DirectoryChange),
 }
 
+/// The reason why a proposal's content cannot be decoded.
+#[derive(Debug, Error)]
+pub(crate) enum ProposalDecodeError {
+    #[error("the proposal was created by a different release and cannot be read by this one")]
+    OtherRelease,
+    #[error(transparent)]
+    Command(BoxError),
+}
+
 impl DecodedProposal {
     /// Decodes a proposal's content.
-    pub(crate) fn decode(content: &str) -> Result<Self, String> {
-        let unsupported =
-            || "the proposal was created by a different release and cannot be read by this one".to_owned();
-        Ok(match serde_json::from_str(content).map_err(|_| unsupported())? {
-            ProposedCommand::Records { kind, records } => Self::Records(
-                kind,
-                Bytes::from(HEXLOWER.decode(records.as_bytes()).map_err(|_| unsupported())?),
+    pub(crate) fn decode(content: &str) -> Result<Self, ProposalDecodeError> {
+        let from_hex =
+            |text: &str| HEXLOWER.decode(text.as_bytes()).map_err(|_| ProposalDecodeError::OtherRelease);
+        Ok(match serde_json::from_str(content).map_err(|_| ProposalDecodeError::OtherRelease)? {
+            ProposedCommand::Records { kind, records } => {
+                Self::Records(kind, Bytes::from(from_hex(&records)?))
+            }
+            ProposedCommand::Agreements(bytes) => Self::Agreements(
+                AgreementCommand::decode(&from_hex(&bytes)?)
+                    .map_err(|error| ProposalDecodeError::Command(error.into()))?,
             ),
-            ProposedCommand::Agreements(bytes) => Self::Agreements(AgreementCommand::decode(
-                &HEXLOWER.decode(bytes.as_bytes()).map_err(|_| unsupported())?,
-            )?),
-            ProposedCommand::Loans(bytes) => Self::Loans(LoanCommand::decode(
-                &HEXLOWER.decode(bytes.as_bytes()).map_err(|_| unsupported())?,
-            )?),
+            ProposedCommand::Loans(bytes) => Self::Loans(
+                LoanCommand::decode(&from_hex(&bytes)?)
+                    .map_err(|error| ProposalDecodeError::Command(error.into()))?,
+            ),
             ProposedCommand::Change(change) => Self::Change(change),
         })
     }

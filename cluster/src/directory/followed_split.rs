@@ -13,6 +13,7 @@
 //! A standby takes only these facts from the primary. They hold whether or not the primary's directory accepted the entry,
 //! and the standby chooses its own nodes.
 
+use super::error::ChangeError;
 use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitCopy, SplitOutcome};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
@@ -103,14 +104,14 @@ impl Directory {
 
     /// On a standby: has the parent's nodes copy its ledger, which is at the followed entry `copy.at` from this site's own
     /// entry `own_index` on.
-    pub(super) fn copy_followed_shard(&mut self, copy: SplitCopy, own_index: u64) -> Result<(), String> {
+    pub(super) fn copy_followed_shard(&mut self, copy: SplitCopy, own_index: u64) -> Result<(), ChangeError> {
         if self.shard_entry(GroupId(copy.group)).is_some() {
             return Ok(());
         }
         let nodes = self.shard_entry(GroupId(copy.parent)).map(|parent| parent.wanted.clone());
         let split = self.shard_split.as_mut().filter(|split| split.shard.group == copy.group);
         let (Some(standby), Some(split), Some(nodes)) = (&mut self.standby, split, nodes) else {
-            return Err(format!("this site is not following a split that creates shard {}", copy.group));
+            return Err(ChangeError::SplitNotFollowed { group: copy.group });
         };
         (split.shard.founders, split.shard.holders, split.shard.wanted) =
             (nodes.clone(), nodes.clone(), nodes);

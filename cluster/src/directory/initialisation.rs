@@ -1,6 +1,7 @@
 //! Creates the first directory of a cluster: that of a new cluster, or of one that is restored from a backup.
 
 use super::balancer::BalancerState;
+use super::error::ChangeError;
 use super::{
     DIRECTORY_FORMAT_VERSION, DIRECTORY_VOTERS, Directory, NodeEntry, SHARDS_MAX, ShardEntry, SlotRange,
 };
@@ -14,12 +15,12 @@ impl Directory {
         nodes: BTreeMap<u64, NodeEntry>,
         shards: u32,
         replicas: u32,
-    ) -> Result<(), String> {
+    ) -> Result<(), ChangeError> {
         if self.is_initialised() {
-            return Err("the cluster is already initialised".to_owned());
+            return Err(ChangeError::AlreadyInitialised);
         }
         if nodes.is_empty() || shards == 0 || shards > SHARDS_MAX {
-            return Err(format!("a cluster needs at least one node and 1 to {SHARDS_MAX} shards"));
+            return Err(ChangeError::InvalidClusterSize);
         }
         self.replicas = replicas;
         let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.desired_replica_count());
@@ -53,7 +54,7 @@ impl Directory {
         nodes: BTreeMap<u64, NodeEntry>,
         shards: u32,
         replicas: u32,
-    ) -> Result<(), String> {
+    ) -> Result<(), ChangeError> {
         let has_shards = usize::try_from(shards) == Ok(self.shards.len());
         if self.is_initialised() && self.nodes == nodes && has_shards && self.replicas == replicas {
             // A retry after the directory lost its leader.
@@ -66,9 +67,9 @@ impl Directory {
 
     /// Returns a directory with the same shards, slots, products and closed days on other nodes. Used to
     /// bootstrap a new cluster from a backup.
-    pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
+    pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, ChangeError> {
         if nodes.is_empty() || !self.is_initialised() {
-            return Err("a cluster needs at least one node and an initialised cluster directory".to_owned());
+            return Err(ChangeError::NothingToRestore);
         }
         let mut restored = self.clone();
         let ids: Vec<u64> = nodes.keys().copied().collect();

@@ -8,6 +8,7 @@
 mod followed;
 
 use super::change::DirectoryChange;
+use super::error::ChangeError;
 use super::{DIRECTORY_FORMAT_VERSION, Directory, NodeEntry, Standby};
 use crate::log_time::LogTime;
 use crate::shard::books::grants::encode_forbidden_response;
@@ -282,7 +283,7 @@ impl DirectoryMachine {
         }
     }
 
-    fn apply_change_atomically(&mut self, change: DirectoryChange) -> Result<(), String> {
+    fn apply_change_atomically(&mut self, change: DirectoryChange) -> Result<(), ChangeError> {
         // A rejected change leaves the state unmodified.
         let mut next = self.directory.clone();
         next.apply_change(change)?;
@@ -306,7 +307,7 @@ impl DirectoryBackup {
 
     /// Bootstraps the directory on these nodes. Slots, shards, products, business dates and payment files are
     /// preserved.
-    pub(crate) fn bootstrap_on_nodes(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
+    pub(crate) fn bootstrap_on_nodes(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, ChangeError> {
         self.0.directory = self.0.directory.with_new_nodes(nodes)?;
         Ok(self)
     }
@@ -395,13 +396,12 @@ impl StateMachine for DirectoryMachine {
             return Ok(response);
         }
         let rejected = self.directory.read_only_reason().filter(|_| change.is_followed());
-        match rejected.map_or_else(|| self.apply_change_atomically(change), Err) {
-            Ok(()) => {
-                self.published.send_replace(Arc::new(self.directory.clone()));
-                Ok(MachineResponse::default())
-            }
-            Err(reason) => Ok(MachineResponse(Bytes::from(reason))),
+        let rejected = rejected.or_else(|| Some(self.apply_change_atomically(change).err()?.to_string()));
+        if let Some(reason) = rejected {
+            return Ok(MachineResponse(Bytes::from(reason)));
         }
+        self.published.send_replace(Arc::new(self.directory.clone()));
+        Ok(MachineResponse::default())
     }
 
     fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {

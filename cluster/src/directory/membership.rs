@@ -1,16 +1,17 @@
 //! Adds, replaces and retires nodes, and moves replicas between them. These functions change only the desired
 //! state; the reconciler then changes the Raft groups.
 
+use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, SplitOutcome};
 
 impl Directory {
     /// Adds a new node, whose id and addresses must not be in use.
-    fn add_new_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+    fn add_new_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), ChangeError> {
         if node == 0 {
-            return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
+            return Err(ChangeError::ZeroNodeId);
         }
         if self.retired.contains(&node) || self.nodes.contains_key(&node) {
-            return Err(format!("node {node}: the id is taken; a new node needs one that was never used"));
+            return Err(ChangeError::NodeIdTaken { node });
         }
         let is_taken = |other: &NodeEntry| {
             other.peer_address == entry.peer_address || other.client_address == entry.client_address
@@ -18,13 +19,13 @@ impl Directory {
         if let Some((other, _)) =
             self.nodes.iter().find(|(id, other)| is_taken(other) && !self.leaving.contains(id))
         {
-            return Err(format!("node {node}: node {other} already uses one of its addresses"));
+            return Err(ChangeError::JoinAddressTaken { node, other: *other });
         }
         self.nodes.insert(node, entry);
         Ok(())
     }
 
-    pub(super) fn join_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+    pub(super) fn join_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), ChangeError> {
         if self.nodes.get(&node) == Some(&entry) && !self.leaving.contains(&node) {
             return Ok(());
         }
@@ -43,13 +44,18 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn replace_lost_node(&mut self, lost: u64, node: u64, entry: NodeEntry) -> Result<(), String> {
+    pub(super) fn replace_lost_node(
+        &mut self,
+        lost: u64,
+        node: u64,
+        entry: NodeEntry,
+    ) -> Result<(), ChangeError> {
         let is_leaving = self.retired.contains(&lost) || self.leaving.contains(&lost);
         if is_leaving && self.nodes.get(&node) == Some(&entry) {
             return Ok(());
         }
         if is_leaving || !self.nodes.contains_key(&lost) {
-            return Err(format!("node {lost} cannot be replaced: it does not exist or is already leaving"));
+            return Err(ChangeError::NotReplaceable { node: lost });
         }
         self.leaving.insert(lost);
         self.add_new_node(node, entry)?;
@@ -84,9 +90,9 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), String> {
+    pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), ChangeError> {
         if !self.nodes.contains_key(&to) || self.leaving.contains(&to) {
-            return Err(format!("node {to}: there is no such node; add it first"));
+            return Err(ChangeError::UnknownTargetNode { node: to });
         }
         let shard = self.shard_mut(group)?;
         let (has_source, has_target) = (shard.wanted.contains(&from), shard.wanted.contains(&to));
@@ -94,10 +100,10 @@ impl Directory {
             return Ok(());
         }
         if !has_source {
-            return Err(format!("node {from} has no replica of shard {group}"));
+            return Err(ChangeError::NoReplica { node: from, group });
         }
         if has_target {
-            return Err(format!("node {to} already has a replica of shard {group}"));
+            return Err(ChangeError::ReplicaExists { node: to, group });
         }
         shard.wanted.retain(|node| *node != from);
         shard.wanted.push(to);
@@ -107,11 +113,11 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn finish_node_removal(&mut self, node: u64) -> Result<(), String> {
+    pub(super) fn finish_node_removal(&mut self, node: u64) -> Result<(), ChangeError> {
         if !self.leaving.contains(&node)
             || self.all_shard_entries().any(|shard| shard.holders.contains(&node))
         {
-            return Err(format!("node {node} is not being removed, or still has a shard replica"));
+            return Err(ChangeError::NotRetirable { node });
         }
         self.leaving.remove(&node);
         self.nodes.remove(&node);

@@ -3,6 +3,7 @@
 //! These changes were introduced in [`NODE_REMOVAL_BEHAVIOUR_MIN`]. Earlier releases cannot read them, so they are proposed only
 //! once that version is active.
 
+use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
 
 /// The first behaviour version in which the directory accepts these changes.
@@ -10,18 +11,15 @@ pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
 
 impl Directory {
     /// Starts the permanent removal of a node, reassigning all its replicas.
-    pub(super) fn start_node_removal(&mut self, node: u64) -> Result<(), String> {
+    pub(super) fn start_node_removal(&mut self, node: u64) -> Result<(), ChangeError> {
         if self.retired.contains(&node) || self.leaving.contains(&node) {
             return Ok(());
         }
         if !self.nodes.contains_key(&node) {
-            return Err(format!("cannot remove node {node}: no such node"));
+            return Err(ChangeError::UnknownNodeToRemove { node });
         }
         if let Some(shard_split) = self.active_split() {
-            return Err(format!(
-                "shard {} is being created: wait until the split completes",
-                shard_split.shard.group
-            ));
+            return Err(ChangeError::SplitInProgress { group: shard_split.shard.group });
         }
         let others: Vec<u64> = self
             .nodes
@@ -30,7 +28,7 @@ impl Directory {
             .filter(|other| *other != node && !self.leaving.contains(other))
             .collect();
         if others.is_empty() {
-            return Err(format!("cannot remove node {node}: it is the last one in the cluster"));
+            return Err(ChangeError::LastNode { node });
         }
         for index in 0..self.shards.len() {
             if self.shards[index].wanted.contains(&node) {
@@ -44,7 +42,7 @@ impl Directory {
                     }
                 }
                 if shard.wanted.is_empty() {
-                    return Err(format!("shard {}: no other node can host it", shard.group));
+                    return Err(ChangeError::NoOtherHost { group: shard.group });
                 }
             }
         }
@@ -74,15 +72,14 @@ impl Directory {
     }
 
     /// Changes a node's addresses.
-    pub(super) fn change_node_addresses(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+    pub(super) fn change_node_addresses(&mut self, node: u64, entry: NodeEntry) -> Result<(), ChangeError> {
         let is_taken = |other: &NodeEntry| {
             other.peer_address == entry.peer_address || other.client_address == entry.client_address
         };
         if let Some((other, _)) = self.nodes.iter().find(|(id, other)| **id != node && is_taken(other)) {
-            return Err(format!("node {node}: node {other} already uses one of these addresses"));
+            return Err(ChangeError::NewAddressTaken { node, other: *other });
         }
-        let current =
-            self.nodes.get_mut(&node).ok_or_else(|| format!("node {node}: there is no such node"))?;
+        let current = self.nodes.get_mut(&node).ok_or(ChangeError::UnknownNode { node })?;
         *current = entry;
         Ok(())
     }
@@ -132,12 +129,14 @@ mod tests {
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 2));
         let mut last = bootstrapped_directory(1);
-        assert!(last.apply_change(DirectoryChange::Remove { node: 1 }).unwrap_err().contains("the last one"));
-        assert!(
-            last.apply_change(DirectoryChange::Remove { node: 7 })
-                .unwrap_err()
-                .contains("cannot remove node 7: no such node")
-        );
+        assert!(matches!(
+            last.apply_change(DirectoryChange::Remove { node: 1 }),
+            Err(ChangeError::LastNode { node: 1 })
+        ));
+        assert!(matches!(
+            last.apply_change(DirectoryChange::Remove { node: 7 }),
+            Err(ChangeError::UnknownNodeToRemove { node: 7 })
+        ));
     }
 
     #[test]
@@ -148,7 +147,7 @@ mod tests {
         let taken = directory
             .clone()
             .apply_change(DirectoryChange::Readdress { node: 2, entry: sample_node_entry(10) });
-        assert!(taken.unwrap_err().contains("node 1 already uses one"));
+        assert!(matches!(taken, Err(ChangeError::NewAddressTaken { node: 2, other: 1 })));
         for data_directory_id in [5, 6] {
             directory.apply_change(DirectoryChange::Identify { node: 2, folder: data_directory_id }).unwrap();
         }

@@ -1,6 +1,7 @@
 //! Shard splits: which slots the new shard takes over, and when it owns them. Each shard's part in a split is
 //! in `node/reconciler/shard_split.rs` and `shard/books/split_command.rs`.
 
+use super::error::ChangeError;
 use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutcome};
 use fen_book::home::SLOTS;
 use fen_net::INITIAL_BEHAVIOUR;
@@ -27,7 +28,7 @@ impl Directory {
     }
 
     /// Starts a split, in which a new shard takes over the upper half of an existing shard's slots.
-    pub(super) fn add_shard(&mut self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), String> {
+    pub(super) fn add_shard(&mut self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), ChangeError> {
         if self
             .all_shard_entries()
             .any(|shard| shard.group == group && shard.is_copy && shard.founders == nodes)
@@ -39,21 +40,18 @@ impl Directory {
             if shard_split.end.is_none() && shard_split.shard.founders == nodes {
                 return Ok(());
             }
-            return Err(format!(
-                "shard {} is being created: wait until the split completes",
-                shard_split.shard.group
-            ));
+            return Err(ChangeError::SplitInProgress { group: shard_split.shard.group });
         }
         let next = self.next_shard();
         if group != next || next > SHARDS_MAX {
-            return Err(format!("the next shard is {next}, and a cluster has at most {SHARDS_MAX}"));
+            return Err(ChangeError::InvalidShardNumber { next });
         }
         let mut distinct = nodes.clone();
         distinct.sort_unstable();
         distinct.dedup();
         let is_active = |node: &u64| self.nodes.contains_key(node) && !self.leaving.contains(node);
         if nodes.is_empty() || distinct.len() != nodes.len() || !nodes.iter().all(is_active) {
-            return Err("a shard needs one or more distinct nodes of the cluster".to_owned());
+            return Err(ChangeError::InvalidShardNodes);
         }
         let slots = |shard: &&ShardEntry| self.slots_of_shard(shard.group).count();
         let parent = match from {
@@ -62,7 +60,7 @@ impl Directory {
         };
         let slots = self.moving_slots(parent);
         if slots.is_empty() {
-            return Err(format!("shard {parent} does not exist or has too few slots to split"));
+            return Err(ChangeError::NotSplittable { parent });
         }
         let shard = ShardEntry {
             group,

@@ -10,6 +10,7 @@
 //! grants, which are replicated from the primary.
 
 use super::Directory;
+use super::error::ChangeError;
 use fen_access::{EnforcementMode, Operation, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -191,9 +192,9 @@ impl Directory {
     }
 
     /// Applies a two-site change.
-    pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), String> {
+    pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), ChangeError> {
         match change {
-            SiteChange::Followed { .. } => Err("only a standby can apply replicated entries".to_owned()),
+            SiteChange::Followed { .. } => Err(ChangeError::ReplicationOnPrimary),
             SiteChange::CopyShard { copy, own_index } => self.copy_followed_shard(copy, own_index),
             SiteChange::Promote { by, at, accept_data_loss } => {
                 self.promote_standby(by, at, accept_data_loss)
@@ -208,9 +209,7 @@ impl Directory {
             }
             SiteChange::Fence(fence) => {
                 if self.standby.is_some() {
-                    return Err(
-                        "this site is a standby and needs no fence: stop its nodes instead".to_owned()
-                    );
+                    return Err(ChangeError::FenceOnStandby);
                 }
                 let current = self.fence.get_or_insert_with(SiteFence::default);
                 if current.site.is_empty() || fence.term > current.term {
@@ -226,18 +225,18 @@ impl Directory {
         by: Option<Principal>,
         at: u64,
         accept_data_loss: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), ChangeError> {
         let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed;
-        let standby = self.standby.as_mut().ok_or("this site is not a standby, so it cannot be promoted")?;
+        let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
         if standby.is_promoted(accept_data_loss) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
         if is_enforced {
-            let principal = by.as_ref().ok_or("authentication required: grants are enforced")?;
+            let principal = by.as_ref().ok_or(ChangeError::AnonymousPromotion)?;
             self.access
                 .authorize(Some(principal), Operation::SwitchSites)
-                .map_err(|rejection| rejection.to_string())?;
+                .map_err(ChangeError::PromotionDenied)?;
             let person = |principal| self.access.person_of(principal);
             let pending = standby
                 .asked
@@ -356,7 +355,7 @@ mod tests {
     fn fence_is_permanent_and_the_highest_term_wins() {
         let mut directory = sample_standby_directory();
         let fence = |site: &str, term| SiteChange::Fence(SiteFence { site: site.into(), term });
-        assert!(directory.change_site(fence("south", 1)).unwrap_err().contains("is a standby"));
+        assert!(matches!(directory.change_site(fence("south", 1)), Err(ChangeError::FenceOnStandby)));
         directory.standby = None;
         for (site, term) in [("", 0), ("south", 2), ("east", 1)] {
             directory.change_site(fence(site, term)).unwrap();

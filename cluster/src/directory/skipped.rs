@@ -10,6 +10,7 @@
 //! nothing because of it.
 
 use super::Directory;
+use super::error::ChangeError;
 use crate::entry_batch::PackedCommand;
 use crate::shard::skipped::{FailedCommand, packed_command_digest};
 use fen_raft::GroupId;
@@ -73,8 +74,8 @@ impl Directory {
         group: u32,
         node: u64,
         failed: FailedCommand,
-    ) -> Result<(), String> {
-        let shard = self.shard_entry(GroupId(group)).ok_or_else(|| format!("there is no shard {group}"))?;
+    ) -> Result<(), ChangeError> {
+        let shard = self.shard_entry(GroupId(group)).ok_or(ChangeError::UnknownShard { group })?;
         let voters: BTreeSet<u64> = shard.wanted.iter().copied().collect();
         if self.skipped_commands_of_shard(group).iter().any(|listed| listed.is_same_failure(&failed)) {
             return Ok(());

@@ -4,6 +4,7 @@
 //! after that, so no customer is ever served by both shards. An aborted shard's number is never reused: a
 //! restarted split takes the next one, so that no log entry or file of the first attempt is mistaken for its own.
 
+use super::error::ChangeError;
 use super::{Directory, SplitOutcome};
 use serde::{Deserialize, Serialize};
 
@@ -34,22 +35,22 @@ pub enum SplitChange {
 
 impl Directory {
     /// Changes the split that creates shard `group`.
-    pub(super) fn change_split(&mut self, group: u32, change: SplitChange) -> Result<(), String> {
+    pub(super) fn change_split(&mut self, group: u32, change: SplitChange) -> Result<(), ChangeError> {
         if self.standby.is_some() {
-            return Err("this site is a standby: it follows the splits of its primary".to_owned());
+            return Err(ChangeError::SplitOnStandby);
         }
-        let too_late = || format!("the split has taken effect: shard {group} can no longer be cancelled");
+
         if self.shards.iter().any(|shard| shard.group == group) {
-            return Err(too_late());
+            return Err(ChangeError::SplitTookEffect { group });
         }
         let Some(split) = self.shard_split.as_mut().filter(|split| split.shard.group == group) else {
             // A retry finds the split gone. If it was restarted meanwhile, the caller must know.
             let is_over = self.shard_split.is_none() && group != 0 && group == self.given_up;
-            return if is_over { Ok(()) } else { Err(format!("no split is creating shard {group}")) };
+            return if is_over { Ok(()) } else { Err(ChangeError::UnknownSplit { group }) };
         };
         let restart_on = match change {
             SplitChange::Release { .. } if split.end.is_some() => {
-                return Err("the split was aborted".to_owned());
+                return Err(ChangeError::SplitAborted);
             }
             SplitChange::Copied { at, .. } => {
                 split.copied_at = Some(at);
@@ -59,7 +60,9 @@ impl Directory {
                 split.is_releasing = true;
                 return Ok(());
             }
-            SplitChange::Cancel | SplitChange::Restart { .. } if split.is_whole => return Err(too_late()),
+            SplitChange::Cancel | SplitChange::Restart { .. } if split.is_whole => {
+                return Err(ChangeError::SplitTookEffect { group });
+            }
             SplitChange::Restart { .. } if split.end.is_some() => return Ok(()),
             SplitChange::Restart { nodes } => nodes,
             SplitChange::Cancel => Vec::new(),
@@ -112,9 +115,15 @@ mod tests {
         let mut whole = directory_during_split();
         whole.apply_change(DirectoryChange::ReplicasReady { group: 2 }).unwrap();
         for change in [SplitChange::Cancel, SplitChange::Restart { nodes: vec![1, 2, 3] }] {
-            assert!(whole.clone().change_split(2, change).unwrap_err().contains("has taken effect"));
+            assert!(matches!(
+                whole.clone().change_split(2, change),
+                Err(ChangeError::SplitTookEffect { group: 2 })
+            ));
         }
-        assert!(whole.change_split(7, SplitChange::Cancel).unwrap_err().contains("no split"));
+        assert!(matches!(
+            whole.change_split(7, SplitChange::Cancel),
+            Err(ChangeError::UnknownSplit { group: 7 })
+        ));
     }
 
     #[test]

@@ -303,7 +303,7 @@ impl Gateway {
             proposal.reason = caller.map_or_else(String::new, |caller| caller.reason.clone());
         }
         // The cluster directory checks this too, but a large request would not fit in its log.
-        proposal.check_size().map_err(ServeError::Rejected)?;
+        proposal.check_size().map_err(ServeError::rejected)?;
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let id = directory.access.proposals().find_pending_duplicate(&proposal).map(|proposal| proposal.id);

@@ -30,6 +30,7 @@ use fen_api::{ACCEPTS_MERGED_KEY, MERGED_KEY, REASON_KEY, RETRIED_KEY};
 use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
+use thiserror::Error;
 
 /// The remote end of a connection.
 #[derive(Clone, Debug)]
@@ -60,7 +61,7 @@ impl PresentedCredential {
         let principal_of = |der| {
             Principal::from_certificate(der).unwrap_or_else(|reason| {
                 tracing::warn!(
-                    reason,
+                    %reason,
                     "client certificate names no valid principal; treating it as anonymous"
                 );
                 None
@@ -73,17 +74,16 @@ impl PresentedCredential {
 }
 
 /// An authentication failure.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct AuthError {
-    pub(crate) reason: String,
-    /// Whether the token's key is unknown, and may be one that the issuer has just started to use.
-    pub(crate) key_is_unknown: bool,
-}
-
-impl From<&str> for AuthError {
-    fn from(reason: &str) -> Self {
-        Self { reason: reason.to_owned(), key_is_unknown: false }
-    }
+#[derive(PartialEq, Eq, Debug, Error)]
+pub(crate) enum AuthError {
+    #[error("authorization: expected a bearer token")]
+    NotBearerToken,
+    #[error(transparent)]
+    Token(#[from] TokenError),
+    #[error("the certificate has been revoked: request a new one")]
+    RevokedCertificate,
+    #[error("present a client certificate of this cluster or a bearer token")]
+    MissingCredential,
 }
 
 /// Authenticates the caller by token if there is one, otherwise by certificate. Revoking a certificate ends
@@ -100,11 +100,8 @@ pub(crate) fn authenticate_caller(
     {
         let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
-        let (_, token) = token.ok_or("authorization: expected a bearer token")?;
-        let principal = issuer.authenticate(token.trim()).map_err(|error| AuthError {
-            reason: error.to_string(),
-            key_is_unknown: error == TokenError::UnknownKey,
-        })?;
+        let (_, token) = token.ok_or(AuthError::NotBearerToken)?;
+        let principal = issuer.authenticate(token.trim())?;
         return Ok(Caller::new(Some(principal), "token", from));
     }
     let from_certificate =
@@ -113,15 +110,13 @@ pub(crate) fn authenticate_caller(
             let is_revoked =
                 |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
             if certificate.as_ref().is_some_and(is_revoked) {
-                return Err(AuthError::from("the certificate has been revoked: request a new one"));
+                return Err(AuthError::RevokedCertificate);
             }
             Ok(Caller::new(principal.clone(), auth_method, from).with_certificate(certificate.clone()))
         };
     match peer.map(|peer| &peer.credential) {
         None | Some(PresentedCredential::Plaintext) => Ok(Caller::new(None, "", from)),
-        Some(PresentedCredential::NoCertificate) => {
-            Err("present a client certificate of this cluster or a bearer token".into())
-        }
+        Some(PresentedCredential::NoCertificate) => Err(AuthError::MissingCredential),
         Some(PresentedCredential::Certificate(principal, certificate)) => {
             from_certificate(principal, certificate, "certificate")
         }
@@ -180,7 +175,8 @@ pub(crate) async fn authorise_and_forward_call(
     let (named_call, call) = call_operations::classify_call(request.method(), request.uri().path(), matched);
     let call = call.to_owned();
     let mut authenticated = authenticate_caller(&context, request.extensions().get(), headers);
-    if authenticated.as_ref().is_err_and(|error| error.key_is_unknown) {
+    if matches!(authenticated, Err(AuthError::Token(TokenError::UnknownKey))) {
+        // The issuer may have just started to use the key.
         control.refresh_keys().await;
         authenticated = authenticate_caller(&context, request.extensions().get(), headers);
     }
@@ -190,7 +186,8 @@ pub(crate) async fn authorise_and_forward_call(
                 caller.named_in_log(known_grants_version(&directory)).with_reason(reason_header(headers));
             Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_KEY)))
         }
-        Err(AuthError { reason, .. }) => {
+        Err(error) => {
+            let reason = error.to_string();
             let anonymous =
                 Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.from));
             anonymous.record_rejection(reason.clone());

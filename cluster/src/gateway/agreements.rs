@@ -60,7 +60,7 @@ impl Gateway {
         command: &[u8],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        match AgreementCommand::decode(command).map_err(ServeError::Rejected)? {
+        match AgreementCommand::decode(command).map_err(ServeError::rejected)? {
             AgreementCommand::PutProduct(product) => {
                 Ok(vec![self.put_deposit_product(&product, call).await?])
             }

@@ -116,11 +116,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<(GroupId, M)>, ServeError> {
         let responses = self.query_all_shards(query, call).await?.into_iter();
-        responses
-            .map(|(group, response)| {
-                Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
-            })
-            .collect()
+        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
     }
 
     /// Groups the indexes of the ids by the shards that may hold them.
@@ -158,7 +154,7 @@ impl Gateway {
         let requests = self.indexes_by_shard(ids)?.into_iter().map(|(group, indexes)| async move {
             let ids = wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() };
             let response = self.read_shard(group, &make_query(ids), call).await?;
-            Ok((indexes, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
+            Ok((indexes, peer_request::decode_message(response)?))
         });
         require_all_parts(join_all(requests).await)
     }
@@ -261,8 +257,7 @@ impl Gateway {
         }
         let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
         for (_group, response) in self.query_reachable(&query, call).await? {
-            let part: wire::Positions =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::Positions = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 for reserved in shard_result.pendings {
                     let payer_id = TransferId::new(records::wide(reserved.id));
@@ -292,8 +287,7 @@ impl Gateway {
         }
         let ids = wire::Ids { ids: position.pendings.iter().filter_map(|pending| pending.id).collect() };
         let response = self.read_shard(shards[0], &ShardQuery::Transfers(ids), call).await?;
-        let reservations: wire::Transfers =
-            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let reservations: wire::Transfers = peer_request::decode_message(response)?;
         let is_leg =
             |transfer: wire::Transfer| is_clearing(AccountId::new(records::wide(transfer.debit_account_id)));
         Ok(reservations.found.iter().any(|found| found.transfer.is_none_or(is_leg)))
@@ -352,8 +346,7 @@ impl Gateway {
             None => self.query_until_certain(&query, &has_all_transfers, call).await?,
         };
         for (_group, response) in responses {
-            let part: wire::Transfers =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::Transfers = peer_request::decode_message(response)?;
             for (merged, shard_result) in found.iter_mut().zip(part.found) {
                 merged.transfer = merged
                     .transfer
@@ -490,11 +483,7 @@ impl Gateway {
         let requests = shards.iter().map(|home| self.read_shard(*home, query, call));
         let mut found: Vec<wire::FoundTransfer> = Vec::new();
         for response in join_all(requests).await {
-            found.extend(
-                peer_request::decode_message::<wire::Transfers>(response?)
-                    .map_err(ServeError::Unavailable)?
-                    .found,
-            );
+            found.extend(peer_request::decode_message::<wire::Transfers>(response?)?.found);
         }
         if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
             found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
@@ -531,7 +520,7 @@ impl Gateway {
             return Ok(wire::BalanceLines::default());
         }
         let response = self.query_home_shard(account, &ShardQuery::Balances(filter), call).await?;
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+        peer_request::decode_message(response)
     }
 
     /// Queries the shard of one customer account.

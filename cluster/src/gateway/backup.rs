@@ -64,7 +64,7 @@ impl Gateway {
             }
             response => response?,
         };
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+        peer_request::decode_message(response)
     }
 
     /// Takes a snapshot and checks that its shards reconcile. If it has exactly the same imbalance as the
@@ -77,7 +77,7 @@ impl Gateway {
     ) -> Result<wire::BackupReply, ServeError> {
         let (reply, cuts) = self.take_snapshot(call.deadline).await?;
         let Some(imbalance) = self.compare_cuts(&cuts, call).await? else { return Ok(reply) };
-        #[cfg(feature = "planted")]
+        #[cfg(feature = "mutations")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::InconsistentBackup) {
             return Ok(reply);
         }
@@ -131,10 +131,7 @@ impl Gateway {
         let (mut parts, mut cuts) = (Vec::new(), CutsByShard::new());
         for (group, finished) in shards.iter().zip(run_step(PictureMove::Finish, deadline).await?) {
             parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
-            cuts.push((
-                *group,
-                peer_request::decode_message(finished.bytes).map_err(ServeError::Unavailable)?,
-            ));
+            cuts.push((*group, peer_request::decode_message(finished.bytes)?));
         }
         let cluster_id = self.context.cluster_id().to_owned();
         let reply =
@@ -165,8 +162,7 @@ impl Gateway {
             let request = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
             let response =
                 self.context.router.request_directory(&PeerRequest::Snapshot(request), deadline).await?;
-            let chunk: wire::BackupPiece =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let chunk: wire::BackupPiece = peer_request::decode_message(response)?;
             directory.extend_from_slice(&chunk.content);
             if chunk.content.is_empty() || directory.len() as u64 >= chunk.size {
                 return Ok(directory);

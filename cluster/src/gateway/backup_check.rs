@@ -16,27 +16,42 @@ use fen_store::disk::MemoryDisk;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use thiserror::Error;
 use tonic::Request;
 
 /// The number of pages per chunk.
 const PAGES_PER_CHUNK: usize = 32;
 
+/// The reason why a snapshot cannot be opened.
+#[derive(Debug, Error)]
+pub enum BackupCheckError {
+    /// A chunk cannot be read, for example because the snapshot no longer exists.
+    #[error(transparent)]
+    Read(tonic::Status),
+    /// A shard's table of contents cannot be decoded.
+    #[error("cannot read the snapshot's table of contents")]
+    InvalidContents,
+    /// A shard's ledger cannot be restored from its pages and segments.
+    #[error(transparent)]
+    Restore(io::Error),
+}
+
 /// Opens every shard's ledger from a snapshot taken through this gateway. `behaviour_max` is the newest
 /// behaviour version that this binary supports.
 ///
 /// # Errors
-/// Returns an error message if the snapshot no longer exists or its ledger cannot be opened.
+/// Returns an error if the snapshot no longer exists or its ledger cannot be opened.
 pub async fn open_in_memory(
     gateway: &Gateway,
     snapshot: &wire::BackupReply,
     behaviour_max: u16,
-) -> Result<Vec<ShardLedger>, String> {
+) -> Result<Vec<ShardLedger>, BackupCheckError> {
     let mut shards = Vec::new();
     for part in &snapshot.parts {
         let reader = ChunkReader { gateway, snapshot: snapshot.picture, part: *part };
         let contents =
             SnapshotContents::decode(Bytes::from(reader.read_all_chunks(What::ContentsFrom).await?));
-        let contents = contents.ok_or("cannot read the snapshot's table of contents")?;
+        let contents = contents.ok_or(BackupCheckError::InvalidContents)?;
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
@@ -50,7 +65,7 @@ pub async fn open_in_memory(
             segments.push(reader.read_all_chunks(selector).await?);
         }
         let books = restore_shard(part.group, behaviour_max, &contents, &pages, &segments);
-        shards.push(books.map_err(|error| error.to_string())?);
+        shards.push(books.map_err(BackupCheckError::Restore)?);
     }
     Ok(shards)
 }
@@ -77,14 +92,17 @@ struct ChunkReader<'a> {
 }
 
 impl ChunkReader<'_> {
-    async fn read_chunk(&self, selector: What) -> Result<wire::BackupPiece, String> {
+    async fn read_chunk(&self, selector: What) -> Result<wire::BackupPiece, BackupCheckError> {
         let wire::BackupPart { group, node } = self.part;
         let request = wire::BackupPieceRequest { picture: self.snapshot, group, node, what: Some(selector) };
         let response = Cluster::read_backup(self.gateway, Request::new(request)).await;
-        response.map(tonic::Response::into_inner).map_err(|status| status.to_string())
+        response.map(tonic::Response::into_inner).map_err(BackupCheckError::Read)
     }
 
-    async fn read_all_chunks(&self, selector: impl Fn(u64) -> What + Send + Sync) -> Result<Vec<u8>, String> {
+    async fn read_all_chunks(
+        &self,
+        selector: impl Fn(u64) -> What + Send + Sync,
+    ) -> Result<Vec<u8>, BackupCheckError> {
         let mut bytes = Vec::new();
         loop {
             let next = self.read_chunk(selector(bytes.len() as u64)).await?;

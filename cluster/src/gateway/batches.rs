@@ -241,8 +241,7 @@ impl Gateway {
         let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
         let response =
             self.context.router.request_directory(&PeerRequest::Batches(query), call.deadline).await?;
-        let list: wire::BatchList =
-            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let list: wire::BatchList = peer_request::decode_message(response)?;
         let file = list.entries.into_iter().next().and_then(|entry| entry.file);
         Ok(file.filter(|file| file.key == key))
     }
@@ -296,8 +295,7 @@ impl Gateway {
                 .router
                 .request_directory(&PeerRequest::Batches(query.clone()), call.deadline)
                 .await?;
-            let page: wire::BatchList =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let page: wire::BatchList = peer_request::decode_message(response)?;
             let is_last = page.entries.len() < limit;
             query.after = page.entries.last().and_then(|entry| entry.file.as_ref()?.key);
             list.entries.extend(page.entries.into_iter().filter_map(|entry| visibility.filter_entry(entry)));
@@ -331,8 +329,7 @@ impl Gateway {
         loop {
             let directory_query = PeerRequest::StandingInstructions(query.clone());
             let response = self.context.router.request_directory(&directory_query, call.deadline).await?;
-            let mut page: wire::StandingList =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let mut page: wire::StandingList = peer_request::decode_message(response)?;
             let is_last = page.instructions.len() < limit;
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
             match &visibility {
@@ -399,8 +396,7 @@ impl Gateway {
         }
         let shards = self.shards_of_object(IdKind::Loan, records::wide(query.loan), call).await?;
         for (_group, response) in self.query_shards(shards, &ShardQuery::Moved(query), call).await? {
-            let part: wire::MovedReply =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::MovedReply = peer_request::decode_message(response)?;
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {
                 found = part;
             }

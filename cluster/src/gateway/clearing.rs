@@ -144,9 +144,8 @@ impl Gateway {
 
     async fn clearing_parts(&self, call: &CallContext) -> Result<ClearingPartsByShard, ServeError> {
         let responses = self.query_all_shards(&ShardQuery::Clearing, call).await?;
-        let part = |(group, response): (GroupId, bytes::Bytes)| {
-            Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
-        };
+        let part =
+            |(group, response): (GroupId, bytes::Bytes)| Ok((group, peer_request::decode_message(response)?));
         responses.into_iter().map(part).collect()
     }
 

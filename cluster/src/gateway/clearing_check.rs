@@ -53,8 +53,7 @@ impl Gateway {
                 let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: ids.to_vec() }));
                 let response =
                     self.context.router.request_from_leader(*group, &request, call.deadline).await?;
-                let found: wire::Transfers =
-                    peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
+                let found: wire::Transfers = peer_request::decode_message(response.bytes)?;
                 // A payment has the same id on both sides. The payee's record is the applied step.
                 let is_leg = |record: &wire::Transfer| {
                     is_clearing(AccountId::new(records::wide(record.debit_account_id)))

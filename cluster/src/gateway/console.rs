@@ -15,7 +15,7 @@ use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::report::{ClusterReport, NodeReport};
 use fen_api::{Client, ClientOptions, Network, wire};
-use fen_console::{Credential, Host, Login, User, all_permissions};
+use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
 use fen_net::CertificateId;
 use futures_util::future::{BoxFuture, join_all};
 use hyper::body::Incoming;
@@ -75,7 +75,7 @@ impl NodeConsoleHost {
         &self,
         connection: &Extensions,
         proof: Credential<'_>,
-    ) -> Result<(ClientPeer, HeaderMap), String> {
+    ) -> Result<(ClientPeer, HeaderMap), AuthenticationError> {
         let peer = connection.get::<ClientPeer>();
         let from = peer.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |peer| peer.from);
         let mut headers = HeaderMap::new();
@@ -86,12 +86,13 @@ impl NodeConsoleHost {
             (Credential::Connection, ListenerKind::Browsers) => PresentedCredential::NoCertificate,
             (Credential::Token(token), _) => {
                 let token = HeaderValue::from_str(&format!("Bearer {token}"));
-                headers.insert(header::AUTHORIZATION, token.map_err(|_| "invalid token".to_owned())?);
+                headers
+                    .insert(header::AUTHORIZATION, token.map_err(|_| AuthenticationError::MalformedToken)?);
                 PresentedCredential::NoCertificate
             }
             (Credential::Link { principal, certificate }, _) => {
-                let principal =
-                    (!principal.is_empty()).then(|| principal.parse::<Principal>()).transpose()?;
+                let principal = (!principal.is_empty()).then(|| principal.parse::<Principal>()).transpose();
+                let principal = principal.map_err(AuthenticationError::InvalidPrincipal)?;
                 PresentedCredential::Link(principal, certificate.map(CertificateId::from_text))
             }
         };
@@ -134,7 +135,7 @@ impl NodeConsoleHost {
             tokio::join!(join_all(requests), plan, self.context.fetch_node_releases());
         let (mut reports, mut statuses) = (Vec::new(), Vec::new());
         for (node, report) in results {
-            statuses.push((node, status_from_report(node, &report)));
+            statuses.push((node, status_from_report(node, &report).map_err(ToString::to_string)));
             if let Ok(Some(report)) = report {
                 reports.push((node, report));
             }
@@ -148,11 +149,11 @@ impl NodeConsoleHost {
 fn status_from_report(
     node: u64,
     report: &Result<Option<NodeReport>, ServeError>,
-) -> Result<NodeStatusResponse, String> {
+) -> Result<NodeStatusResponse, &ServeError> {
     match report {
         Ok(Some(report)) => Ok((report.status.clone().unwrap_or_default(), report.health.clone())),
         Ok(None) => Ok((wire::StatusReply { node, ..wire::StatusReply::default() }, None)),
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error),
     }
 }
 
@@ -173,20 +174,21 @@ async fn serve(stream: DuplexStream, services: Router, peer: ClientPeer, headers
 }
 
 impl Host for NodeConsoleHost {
-    fn authenticate(&self, connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
+    fn authenticate(
+        &self,
+        connection: &Extensions,
+        proof: Credential<'_>,
+    ) -> Result<User, AuthenticationError> {
         let (peer, headers) = self.credentials_for(connection, proof)?;
         let caller = authenticate_caller(&self.context, Some(&peer), &headers)
-            .map_err(|rejection| rejection.reason)?;
+            .map_err(|error| AuthenticationError::Rejected(error.into()))?;
         let directory = self.context.router.directory();
         let permissions = match (directory.access.enforcement_mode(), &caller.principal) {
             // Watched mode does not block any action, so the console offers all of them.
             (EnforcementMode::Open | EnforcementMode::Watched, _) => all_permissions(),
             (EnforcementMode::Closed, Some(principal)) => directory.access.permissions(principal),
             (EnforcementMode::Closed, None) => {
-                return Err(
-                    "not authenticated: use a certificate from `fen access issue`, a token or a login link"
-                        .to_owned(),
-                );
+                return Err(AuthenticationError::Anonymous);
             }
         };
         let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();

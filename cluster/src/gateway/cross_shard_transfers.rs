@@ -166,8 +166,7 @@ async fn account_codes(
             indices.iter().map(|index| records::halves(accounts[*index].get()).unwrap_or_default()).collect();
         let request = PeerRequest::Read(ShardQuery::Accounts(wire::Ids { ids }));
         let part: wire::Accounts =
-            peer_request::decode_message(router.request_from_leader(group, &request, deadline).await?.bytes)
-                .map_err(ServeError::Unavailable)?;
+            peer_request::decode_message(router.request_from_leader(group, &request, deadline).await?.bytes)?;
         for (index, entry) in indices.into_iter().zip(part.found) {
             let found = entry.account.and_then(|account| u16::try_from(account.code).ok());
             codes[index] = found.map_or(Code::ZERO, Code::new);

@@ -84,7 +84,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
         if let Some(error) = request.validation_error() {
-            return Err(ServeError::Rejected(error));
+            return Err(ServeError::rejected(error));
         }
         let operation = match &request {
             CustomerRequest::Names(_) | CustomerRequest::Find { .. } | CustomerRequest::Read(_) => {
@@ -285,8 +285,7 @@ impl Gateway {
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let response = self.read_shard(home, &query, call).await?;
-                let part: wire::AccountsPart =
-                    peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                let part: wire::AccountsPart = peer_request::decode_message(response)?;
                 for account in part.accounts {
                     found =
                         Some(found.unwrap_or(false) || scope.allows_ledger_and_product(account.ledger, 0));

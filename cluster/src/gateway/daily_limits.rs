@@ -298,7 +298,7 @@ impl Gateway {
         let parts = if record_kind == book::END_CHAINS {
             let routes = self.route_chain_ends(directory, bytes, call).await?;
             batch_split::split_chain_ends_by_shard(directory, bytes, &routes.found)
-                .map_err(ServeError::Rejected)?
+                .map_err(ServeError::rejected)?
                 .1
         } else {
             let routes = self.route_resolutions(directory, bytes, call).await?;

@@ -87,7 +87,7 @@ async fn cpu_profile(seconds: u64) -> Result<String, ServeError> {
         .spawn(move || drop(sender.send(profiler(Duration::from_secs(seconds)))))
         .map_err(|error| ServeError::Unavailable(format!("cannot start the profiler: {error}")))?;
     let profile = receiver.await.map_err(|_| ServeError::Rejected("the profiler failed".to_owned()))?;
-    profile.map_err(ServeError::Rejected)
+    profile.map_err(ServeError::rejected)
 }
 
 #[cfg(test)]

@@ -215,7 +215,7 @@ impl Gateway {
             ExecCommand::LookupPositions(requested) => {
                 let requested = to_wire_ids(requested.iter().map(|id| id.get()));
                 let found = self.lookup_positions(&requested, call).await?.found;
-                let positions: Result<Vec<Option<Position>>, String> =
+                let positions: Result<Vec<Option<Position>>, _> =
                     found.iter().map(records::position).collect();
                 format_response(op, &positions.map_err(|_| malformed_response())?)
             }

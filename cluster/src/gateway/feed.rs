@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+use thiserror::Error;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -51,16 +52,22 @@ impl fmt::Display for FeedCursor {
     }
 }
 
+/// The reason why a reader's position cannot be parsed.
+#[derive(Debug, Error)]
+enum FeedCursorError {
+    #[error("invalid feed position: missing shard number: pass the position exactly as it was returned")]
+    MissingShard,
+    #[error("invalid feed position: malformed shard position: pass the position exactly as it was returned")]
+    MalformedPosition,
+}
+
 impl FeedCursor {
-    fn parse(text: &str) -> Result<Self, String> {
-        let invalid = |reason: &str| {
-            format!("invalid feed position: {reason}: pass the position exactly as it was returned")
-        };
+    fn parse(text: &str) -> Result<Self, FeedCursorError> {
         let mut cursor = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
-            let (shard, position) = entry.split_once(':').ok_or_else(|| invalid("missing shard number"))?;
-            let shard: u32 = shard.parse().map_err(|_| invalid("missing shard number"))?;
-            let position = position.parse().map_err(|_| invalid("malformed shard position"))?;
+            let (shard, position) = entry.split_once(':').ok_or(FeedCursorError::MissingShard)?;
+            let shard: u32 = shard.parse().map_err(|_| FeedCursorError::MissingShard)?;
+            let position = position.parse().map_err(|_| FeedCursorError::MalformedPosition)?;
             cursor.insert(shard, position);
         }
         Ok(Self(cursor))
@@ -96,7 +103,7 @@ impl Gateway {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
             scope.require_all_products(request.ledger.as_slice())?;
         }
-        let cursor = FeedCursor::parse(&request.from).map_err(ServeError::Rejected)?;
+        let cursor = FeedCursor::parse(&request.from).map_err(ServeError::rejected)?;
         let changes = self.context.router.directory_changes();
         let shards = shard_numbers(&changes.borrow());
         if shards.is_empty() {
@@ -163,8 +170,7 @@ impl Gateway {
                 page = self.read_shard(GroupId(shard), &query, &call) => page,
                 () = pages.closed() => return,
             };
-            let page =
-                page.and_then(|page| peer_request::decode_message(page).map_err(ServeError::Unavailable));
+            let page = page.and_then(peer_request::decode_message);
             let page: wire::FeedPage = match page {
                 Ok(page) => page,
                 Err(ServeError::Busy) => {
@@ -297,7 +303,10 @@ mod tests {
         assert_eq!(FeedCursor::parse(text).unwrap().to_string(), text);
         assert_eq!(FeedCursor::parse("").unwrap(), FeedCursor::default());
         for text in ["5.2.77", "x:5.2.77", "1:5.2", "1"] {
-            assert!(FeedCursor::parse(text).unwrap_err().contains("invalid feed position"), "{text}");
+            assert!(
+                FeedCursor::parse(text).unwrap_err().to_string().contains("invalid feed position"),
+                "{text}"
+            );
         }
     }
 

@@ -189,8 +189,7 @@ impl Gateway {
         };
         let (mut found, mut errors) = (Vec::new(), Vec::new());
         for (shard, response) in self.query_each_shard(None, query_for_shard, call).await? {
-            let part: wire::FoundTransfers =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::FoundTransfers = peer_request::decode_message(response)?;
             errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
             let with_position =
                 |transfer: wire::Transfer| (SearchCursor { timestamp: transfer.timestamp, shard }, transfer);
@@ -214,7 +213,7 @@ impl Gateway {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
-        let (search, _period) = search::account_search(&request).map_err(ServeError::Rejected)?;
+        let (search, _period) = search::account_search(&request).map_err(ServeError::rejected)?;
         let query_for_shard = |shard| {
             let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
@@ -227,8 +226,7 @@ impl Gateway {
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
         for (shard, response) in self.query_each_shard(customer_shard, query_for_shard, call).await? {
-            let part: wire::AccountsPart =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::AccountsPart = peer_request::decode_message(response)?;
             let with_position =
                 |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
             found.extend(part.accounts.into_iter().map(with_position));
@@ -287,7 +285,7 @@ impl Gateway {
         let mut lines: BTreeMap<_, Turnover> = BTreeMap::new();
         let mut total = Turnovers::default();
         for (group, response) in groups.iter().zip(join_all(queries).await) {
-            let part = peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
+            let part = peer_request::decode_message(response?)?;
             let part = search::turnovers(&part).ok_or_else(malformed_response)?;
             for line in part.lines {
                 let sum = lines.entry((line.date, line.ledger, line.code)).or_insert(Turnover {
@@ -330,8 +328,7 @@ impl Gateway {
             // A request that starts after the last record returns only the end position.
             let mut ends = BTreeMap::new();
             for (shard, response) in self.query_each_shard(None, |_| part(u64::MAX, None), call).await? {
-                let exported: wire::ExportPart =
-                    peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                let exported: wire::ExportPart = peer_request::decode_message(response)?;
                 ends.insert(shard, exported.below_record);
             }
             let shard = ends.keys().next().copied().ok_or_else(super::not_bootstrapped)?;
@@ -342,8 +339,7 @@ impl Gateway {
         let below = cursor.ends.get(&cursor.shard).copied();
         let group = self.known_shard(cursor.shard)?;
         let response = self.read_shard(group, &part(cursor.record, below), call).await?;
-        let exported: wire::ExportPart =
-            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let exported: wire::ExportPart = peer_request::decode_message(response)?;
         if below.is_some_and(|below| exported.below_record < below) {
             return Err(invalid_cursor("it belongs to another cluster with a longer history"));
         }
@@ -387,8 +383,7 @@ impl Gateway {
         let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
         let (mut heads, scope) = (Vec::new(), self.read_scope(Operation::ReadHeads));
         for response in join_all(queries).await {
-            let mut head: wire::Head =
-                peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
+            let mut head: wire::Head = peer_request::decode_message(response?)?;
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
             head.ledgers.retain(|totals| {
@@ -419,7 +414,6 @@ impl Gateway {
             ));
         }
         peer_request::decode_message(self.read_shard(group, &ShardQuery::Inclusion(request), call).await?)
-            .map_err(ServeError::Unavailable)
     }
 
     pub(crate) async fn prove_consistency(
@@ -429,7 +423,6 @@ impl Gateway {
     ) -> Result<wire::ConsistencyReply, ServeError> {
         let group = self.known_shard(request.shard)?;
         peer_request::decode_message(self.read_shard(group, &ShardQuery::Consistency(request), call).await?)
-            .map_err(ServeError::Unavailable)
     }
 
     /// Has every replica of every shard archive its old segments.
@@ -444,10 +437,7 @@ impl Gateway {
         });
         let queries = replicas.map(|(group, node)| async move {
             let response = self.context().router.query_replica(node, group, query, call.deadline).await;
-            let archived = response.and_then(|response| {
-                peer_request::decode_message::<wire::MemberArchived>(response)
-                    .map_err(ServeError::Unavailable)
-            });
+            let archived = response.and_then(peer_request::decode_message::<wire::MemberArchived>);
             let error = |error: ServeError| wire::MemberArchived {
                 fault: error.to_string(),
                 ..wire::MemberArchived::default()

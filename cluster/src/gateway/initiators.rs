@@ -73,8 +73,7 @@ impl Gateway {
         let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(names) };
         let mut are_visible = vec![false; named.ids.len()];
         for (_group, response) in self.query_reachable(&query, call).await? {
-            let part: wire::Transfers =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: wire::Transfers = peer_request::decode_message(response)?;
             for (is_visible, found) in are_visible.iter_mut().zip(part.found) {
                 *is_visible |= found.transfer.is_some_and(|transfer| scope.allows_transfer(&transfer));
             }

@@ -7,6 +7,8 @@ use fen_api::records::{self, PackedResult};
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{reports, wire};
 use futures_util::{Stream, stream};
+use std::convert::Infallible;
+use std::fmt::Display;
 use std::pin::Pin;
 use tonic::{Request, Response, Status};
 use zerocopy::IntoBytes;
@@ -18,10 +20,10 @@ fn decode_packed_results(bytes: &[u8]) -> Result<Vec<PackedResult>, Status> {
 }
 
 /// Packs messages into records. An error includes the index of the invalid message.
-fn pack_messages<M, R: IntoBytes + zerocopy::Immutable>(
+fn pack_messages<M, R: IntoBytes + zerocopy::Immutable, E: Display>(
     messages: &[M],
     name: &str,
-    record: impl Fn(&M) -> Result<R, String>,
+    record: impl Fn(&M) -> Result<R, E>,
 ) -> Result<Bytes, Status> {
     let mut buffer = BytesMut::with_capacity(std::mem::size_of_val(messages));
     for (index, message) in messages.iter().enumerate() {
@@ -108,7 +110,7 @@ service! {
 
     async fn set_limits(&self, request: Request<wire::SetLimitsRequest>) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let change = |change: &wire::LimitChange| Ok(records::limit_change(change));
+        let change = |change: &wire::LimitChange| Ok::<_, Infallible>(records::limit_change(change));
         let records = pack_messages(&request.into_inner().changes, "changes", change)?;
         let results = self.submit_limits(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))

@@ -46,7 +46,7 @@ impl Gateway {
             let results = self.execute_agreement_command(command, call).await?;
             return Ok(wire::LoanReply { results, day_end: None });
         }
-        match LoanCommand::decode(command).map_err(ServeError::Rejected)? {
+        match LoanCommand::decode(command).map_err(ServeError::rejected)? {
             LoanCommand::PutProduct(product) => {
                 let result = self.put_product(&product, call).await?;
                 Ok(wire::LoanReply { results: vec![result], day_end: None })
@@ -337,8 +337,7 @@ impl Gateway {
                 async move {
                     let (response, _leader) =
                         self.submit_to_shard(GroupId(shard.group), kind::LOANS, body, call).await?;
-                    let reply: wire::LoanReply =
-                        peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+                    let reply: wire::LoanReply = peer_request::decode_message(response)?;
                     reply.day_end.ok_or_else(malformed_response)
                 }
             });
@@ -396,8 +395,7 @@ impl Gateway {
 fn shards_by_id(responses: &ShardResponses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
     let mut shards = BTreeMap::new();
     for (group, response) in responses {
-        let found: wire::Ids =
-            peer_request::decode_message(response.clone()).map_err(ServeError::Unavailable)?;
+        let found: wire::Ids = peer_request::decode_message(response.clone())?;
         shards.extend(found.ids.into_iter().map(|id| (records::wide(Some(id)), *group)));
     }
     Ok(shards)

@@ -9,11 +9,37 @@
 //! **Invariants.** Consecutive pages return every entry of every part exactly once. The balance after an
 //! entry equals the balance after the previous entry, changed by this entry alone.
 
+use crate::error::{BoxError, ServeError};
 use fen_api::{statements, wire};
 use fen_ledger::statement::LINES_MAX;
-use fen_ledger::{Balances, Cursor};
+use fen_ledger::{Balances, Cursor, LedgerError};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use thiserror::Error;
+
+/// The reason why a page of a merged statement cannot be built.
+#[derive(Debug, Error)]
+pub(super) enum StatementError {
+    #[error(
+        "invalid cursor: it is a single-shard cursor, but this account spans several shards: pass the \
+         value of `next` unchanged"
+    )]
+    SingleShardCursor,
+    #[error("invalid cursor: missing shard number")]
+    MissingShard,
+    #[error(transparent)]
+    Cursor(LedgerError),
+    /// The parts of the account cannot be summed.
+    #[error(transparent)]
+    Sum(ServeError),
+    #[error(
+        "cannot read history: the balance of one shard's part of the account is unknown, or the total \
+         overflows"
+    )]
+    UnknownBalance,
+    #[error(transparent)]
+    MalformedLine(BoxError),
+}
 
 /// The position at which the previous page ended on each shard.
 #[derive(Default, Debug)]
@@ -21,15 +47,12 @@ pub(super) struct ShardCursors(BTreeMap<u32, Cursor>);
 
 impl ShardCursors {
     /// Parses a cursor that was returned to a caller.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str) -> Result<Self, StatementError> {
         let mut cursors = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
-            let (shard, cursor) = entry.split_once(':').ok_or(
-                "invalid cursor: it is a single-shard cursor, but this account spans several shards: \
-                 pass the value of `next` unchanged",
-            )?;
-            let shard: u32 = shard.parse().map_err(|_| "invalid cursor: missing shard number")?;
-            let cursor = cursor.parse::<Cursor>().map_err(|error| error.to_string())?;
+            let (shard, cursor) = entry.split_once(':').ok_or(StatementError::SingleShardCursor)?;
+            let shard: u32 = shard.parse().map_err(|_| StatementError::MissingShard)?;
+            let cursor = cursor.parse::<Cursor>().map_err(StatementError::Cursor)?;
             cursors.insert(shard, cursor);
         }
         Ok(Self(cursors))
@@ -144,12 +167,12 @@ pub(super) fn merge_page(
     request: &wire::StatementRequest,
     valued_on: Option<&RangeInclusive<i32>>,
     limit: usize,
-) -> Result<wire::Statement, String> {
+) -> Result<wire::Statement, StatementError> {
     let newest_first = request.newest_first;
     let mut account: Option<wire::Account> = None;
     for part in parts.iter().filter_map(|part| part.account) {
         let sum = account.map_or(Ok(part), |total| super::all_shards::sum_bank_account_parts(&total, &part));
-        account = Some(sum.map_err(|error| error.to_string())?);
+        account = Some(sum.map_err(StatementError::Sum)?);
     }
     let total_of = |of: fn(&ShardPage) -> Option<wire::Balances>| {
         let present = parts.iter().filter(|part| part.account.is_some());
@@ -165,10 +188,8 @@ pub(super) fn merge_page(
         let next = if newest_first { timestamps.max() } else { timestamps.min() };
         let Some((_, _, index)) = next else { break };
         let balances = |parts: &mut Vec<ShardPage>| {
-            sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first))).ok_or(
-                "cannot read history: the balance of one shard's part of the account is unknown, or \
-                     the total overflows",
-            )
+            sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first)))
+                .ok_or(StatementError::UnknownBalance)
         };
         // Newest first, sum the parts before the line is consumed. Oldest first, sum them afterwards.
         let before = if newest_first { Some(balances(&mut parts)?) } else { None };
@@ -191,9 +212,13 @@ pub(super) fn merge_page(
     Ok(wire::Statement { account, opening, closing, lines, next, faults: errors.collect() })
 }
 
-fn cursor_after(request: &wire::StatementRequest, line: &wire::StatementLine) -> Result<String, String> {
+fn cursor_after(
+    request: &wire::StatementRequest,
+    line: &wire::StatementLine,
+) -> Result<String, StatementError> {
     let request = statements::read_statement_request(request);
-    let line = statements::statement_line(line)?;
+    let line =
+        statements::statement_line(line).map_err(|error| StatementError::MalformedLine(error.into()))?;
     Ok(Cursor::after(request.account_id, request.direction, &line).to_string())
 }
 
@@ -340,7 +365,7 @@ mod tests {
     #[test]
     fn single_shard_cursor_is_rejected_for_merged_statement() {
         for text in ["00", "x:00", "1:zz", "1"] {
-            assert!(ShardCursors::parse(text).unwrap_err().contains("invalid cursor"), "{text}");
+            assert!(ShardCursors::parse(text).unwrap_err().to_string().contains("invalid cursor"), "{text}");
         }
         assert!(ShardCursors::parse("").unwrap().0.is_empty());
     }

@@ -58,7 +58,7 @@ impl PendingRoutes {
     ) -> Result<SplitTransferBatch, ServeError> {
         let rejected = partial_reversals | &self.ambiguous;
         let mut split = batch_split::split_transfers_by_shard(directory, records, &self.found, &rejected)
-            .map_err(ServeError::Rejected)?;
+            .map_err(ServeError::rejected)?;
         for unrouted in &mut split.unrouted {
             if unrouted.event.is_some_and(|event| self.ambiguous.contains(&event)) {
                 unrouted.status = AMBIGUOUS_PENDING_ID_STATUS;

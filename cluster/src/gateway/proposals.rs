@@ -241,7 +241,7 @@ impl Gateway {
         let decoded = if is_grant_change {
             None
         } else {
-            Some(DecodedProposal::decode(&proposal.content).map_err(ServeError::Rejected)?)
+            Some(DecodedProposal::decode(&proposal.content).map_err(ServeError::rejected)?)
         };
         let mut allowed = None;
         if let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content)

@@ -62,7 +62,7 @@ pub(super) fn is_sale(order: &AgreementOrder) -> bool {
 }
 
 fn is_paid(status: CreateTransferStatus) -> bool {
-    #[cfg(feature = "planted")]
+    #[cfg(feature = "mutations")]
     if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::ClaimWithoutMoney) {
         return true;
     }
@@ -332,8 +332,7 @@ impl Gateway {
             for (group, due) in
                 self.query_shards(shards, &ShardQuery::ReceivablePayments, &leader_call).await?
             {
-                let due: wire::Transfers =
-                    peer_request::decode_message(due).map_err(ServeError::Unavailable)?;
+                let due: wire::Transfers = peer_request::decode_message(due)?;
                 let due = due.found.iter().filter_map(|found| found.transfer.as_ref()).map(records::transfer);
                 let due: Vec<Transfer> = due.collect::<Result<_, _>>().map_err(|_| malformed_response())?;
                 if due.is_empty() {
@@ -388,7 +387,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
         let parts = batch_split::group_payments_by_payer_shard(&self.context.router.directory(), due)
-            .map_err(ServeError::Rejected)?;
+            .map_err(ServeError::rejected)?;
         let responses = self.submit_parts(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));

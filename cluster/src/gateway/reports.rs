@@ -69,7 +69,7 @@ fn hide_limits(scope: &ReadingScope, json: &mut String) {
 }
 
 fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
-    peer_request::decode_message(response).map_err(ServeError::Unavailable)
+    peer_request::decode_message(response)
 }
 
 impl Gateway {
@@ -161,7 +161,7 @@ impl Gateway {
         loop {
             let pages = self.fetch_shard_pages(shards, &request, call).await?;
             let page = merged_statement::merge_page(pages, &request, valued_on.as_ref(), limit - lines.len());
-            let mut page = page.map_err(ServeError::Rejected)?;
+            let mut page = page.map_err(ServeError::rejected)?;
             lines.append(&mut page.lines);
             page.faults.retain(|error| !errors.contains(error));
             errors.append(&mut page.faults);
@@ -179,7 +179,7 @@ impl Gateway {
         request: &wire::StatementRequest,
         call: &CallContext,
     ) -> Result<Vec<ShardPage>, ServeError> {
-        let cursors = &ShardCursors::parse(&request.after).map_err(ServeError::Rejected)?;
+        let cursors = &ShardCursors::parse(&request.after).map_err(ServeError::rejected)?;
         let requests = shards.iter().map(|shard| async move {
             let after = cursors.cursor_of_shard(shard.0);
             let query =

@@ -31,8 +31,7 @@ fn report_to_shard_query(report: &Report) -> ShardQuery {
 }
 
 fn decode(response: Bytes) -> Result<ReportDocuments, ServeError> {
-    let part: wire::LoanDocuments =
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+    let part: wire::LoanDocuments = peer_request::decode_message(response)?;
     Ok(part.found.into_iter().map(|found| found.json).collect())
 }
 

@@ -220,7 +220,7 @@ impl Gateway {
                 response = self.read_shard(group, &query, call) => response?,
                 Err(error) = self.close_cut(group, (log_time, due), call) => return Err(error),
             };
-            let part: CutPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let part: CutPart = peer_request::decode_message(response)?;
             if part.is_missed { Err(ServeError::Busy) } else { Ok((group, part)) }
         });
         Ok(try_join_all(reads).await?.into_iter().collect())
@@ -286,8 +286,7 @@ impl Gateway {
         for chunk in transfers.chunks(EVENTS_MAX) {
             let query = ShardQuery::PayeeSides(InFlightTransfers { clock, transfers: chunk.to_vec() });
             let response = self.read_shard(target, &query, call).await?;
-            let found: InFlightTransfers =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let found: InFlightTransfers = peer_request::decode_message(response)?;
             if found.transfers.len() != chunk.len() {
                 return Err(malformed_response());
             }

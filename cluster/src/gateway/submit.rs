@@ -45,7 +45,7 @@ impl Gateway {
                 "{events} events exceed the maximum of {EVENTS_MAX} per call"
             )));
         }
-        batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::Rejected)?;
+        batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::rejected)?;
         let content = CommandContent::Records(kind_number, &records);
         self.authorize_and_run(content, call, || self.submit_admitted(kind_number, records.clone(), call))
             .await
@@ -63,7 +63,7 @@ impl Gateway {
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
                 let parts = batch_split::split_accounts_by_shard(&directory, &records)
-                    .map_err(ServeError::Rejected)?;
+                    .map_err(ServeError::rejected)?;
                 let responses = self.submit_parts(kind_number, parts, call).await?;
                 Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
             }
@@ -166,10 +166,10 @@ impl Gateway {
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_resolutions(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
-            .map_err(ServeError::Rejected)?;
+            .map_err(ServeError::rejected)?;
         let rejected = self.unmatched_price_reversals(&directory, records, call).await?;
         let split = routes.split_by_shard(&directory, records, &rejected)?;
-        let (parts, unroutable) = split.require_local().map_err(ServeError::Rejected)?;
+        let (parts, unroutable) = split.require_local().map_err(ServeError::rejected)?;
         let mut responses = self.submit_parts(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
         responses.extend(
             unroutable.iter().map(|unroutable| {
@@ -199,7 +199,7 @@ impl Gateway {
     ) -> Result<wire::Openings, ServeError> {
         let directory = self.context.router.directory();
         let (events, parts) =
-            batch_split::split_openings_by_shard(&directory, records).map_err(ServeError::Rejected)?;
+            batch_split::split_openings_by_shard(&directory, records).map_err(ServeError::rejected)?;
         let responses = self.submit_parts(kind::OPEN_ACCOUNTS, parts, call).await?;
         let openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
         Ok(wire::Openings { openings })
@@ -222,7 +222,7 @@ impl Gateway {
     ) -> Result<wire::Results, ServeError> {
         let directory = self.context.router.directory();
         let (events, parts) =
-            batch_split::split_limit_changes_by_shard(&directory, records).map_err(ServeError::Rejected)?;
+            batch_split::split_limit_changes_by_shard(&directory, records).map_err(ServeError::rejected)?;
         let responses = self.submit_parts(kind::SET_LIMITS, parts, call).await?;
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })
@@ -298,8 +298,7 @@ pub(super) fn merge_responses<M: Message + Default, T>(
 ) -> Result<Vec<T>, ServeError> {
     let mut merged: Vec<Option<T>> = std::iter::repeat_with(|| None).take(events).collect();
     for (indices, response) in parts {
-        let responses =
-            extract(peer_request::decode_message(response.clone()).map_err(ServeError::Unavailable)?);
+        let responses = extract(peer_request::decode_message(response.clone())?);
         if responses.len() != indices.len() {
             return Err(malformed_response());
         }

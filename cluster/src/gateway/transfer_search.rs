@@ -52,7 +52,7 @@ pub(super) async fn search_transfers(
             None => break,
             Some((_, Err(error))) => first_error = first_error.or(Some(error)),
             Some((group, Ok(response))) => {
-                let part = peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
+                let part = peer_request::decode_message(response.bytes)?;
                 add_matches(&mut found, group, part)?;
             }
         }

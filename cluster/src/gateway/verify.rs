@@ -93,7 +93,7 @@ impl Gateway {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let shard_query = ShardQuery::AuditLives(request);
         let response = self.context.router.query_replica(node, group, &shard_query, call.deadline).await?;
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+        peer_request::decode_message(response)
     }
 
     /// Returns the inconsistencies in the registry of payment files and standing instructions, which the
@@ -105,8 +105,7 @@ impl Gateway {
             let query = wire::BatchQuery { after, limit: ENTRIES_MAX, ..wire::BatchQuery::default() };
             let response =
                 self.context.router.request_directory(&PeerRequest::Batches(query), deadline).await?;
-            let list: wire::BatchList =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let list: wire::BatchList = peer_request::decode_message(response)?;
             if list.entries.is_empty() {
                 break;
             }
@@ -127,8 +126,7 @@ impl Gateway {
                 .router
                 .request_directory(&PeerRequest::StandingInstructions(query), deadline)
                 .await?;
-            let list: wire::StandingList =
-                peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let list: wire::StandingList = peer_request::decode_message(response)?;
             let Some(last) = list.instructions.last() else { return Ok(errors) };
             after.clone_from(&last.name);
             for message in list.instructions {
@@ -212,10 +210,7 @@ impl Gateway {
                 let audit = self
                     .audit_replica(replica, shard_query, (caught_up_by, deadline))
                     .await
-                    .and_then(|response| {
-                        peer_request::decode_message::<wire::MemberAudit>(response)
-                            .map_err(ServeError::Unavailable)
-                    });
+                    .and_then(peer_request::decode_message::<wire::MemberAudit>);
                 audit.map(|audit| wire::MemberAudit { group: group.0, node: *node, ..audit }).map_err(
                     |error| {
                         let message = format!("shard {}: node {node} is not responding: {error}", group.0);

@@ -32,7 +32,7 @@ mod tests;
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, SnapshotSource, take_and_verify_backup, take_backup};
-pub use point_in_time::{RestorePoint, is_archived_without};
+pub use point_in_time::{InvalidTimestamp, RestorePoint, is_archived_without};
 pub use restore::{RestoreOutcome, is_partially_restored, restore, restore_standby, restore_until};
 pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecoveryRequest, recover_shard};
 pub use span::{RestorableSpan, find_restorable_span};
@@ -72,6 +72,10 @@ pub enum BackupError {
     /// The cluster is not responding.
     #[error(transparent)]
     Client(#[from] ClientError),
+}
+
+fn rejection_error(reason: impl std::fmt::Display) -> BackupError {
+    BackupError::Rejected(reason.to_string())
 }
 
 fn file_error(path: &Path) -> impl FnOnce(io::Error) -> BackupError {
@@ -156,7 +160,7 @@ impl BackupDirectory {
             None => self.storage.write(path, bytes),
             Some(keys) => {
                 let sealed = keys.seal(&Self::name(path), bytes);
-                self.storage.write(path, &sealed.map_err(BackupError::Rejected)?)
+                self.storage.write(path, &sealed.map_err(rejection_error)?)
             }
         }
     }
@@ -172,7 +176,7 @@ impl BackupDirectory {
             .keys
             .as_ref()
             .ok_or_else(|| rejected("the file is encrypted: specify the key with --key".to_owned()))?;
-        keys.open(&Self::name(path), bytes).map_err(rejected)
+        keys.open(&Self::name(path), bytes).map_err(|error| rejected(error.to_string()))
     }
 
     /// Returns whether a file of this size is stored correctly. If `is_valid` is given, the contents are also

@@ -21,12 +21,14 @@ const FAILURE_REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Interval at which failed reports are retried and metrics are updated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Makes the payments whose ids are listed in `FEN_PLANTED` fail an assertion on this node.
+/// Makes the payments whose ids are listed in `FEN_FAILING_IDS` fail an assertion on this node.
 /// `ops/runbooks/check/alerts.py` uses this to test the runbook.
-#[cfg(feature = "planted-failures")]
+#[cfg(feature = "fault-injection")]
 pub(crate) fn inject_failures() {
-    let ids = std::env::var("FEN_PLANTED").unwrap_or_default();
-    ids.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::inject_assertion_failure);
+    let ids = std::env::var("FEN_FAILING_IDS").unwrap_or_default();
+    ids.split(',')
+        .filter_map(|id| id.parse().ok())
+        .for_each(fen_book::fault_injection::inject_assertion_failure);
 }
 
 /// Returns the reports to send: this node's failures by shard, and other nodes' reports of the same failures.

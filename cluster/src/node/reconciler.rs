@@ -159,9 +159,7 @@ impl ReconcilerRound<'_> {
     /// Takes one membership step for a group. Returns `true` if none is left.
     async fn reconcile_group(&mut self, group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
         let status = match self.membership_request(group, MembershipRequest::Status).await {
-            Ok(response) => {
-                peer_request::decode_message::<wire::GroupStatus>(response).map_err(ServeError::Unavailable)
-            }
+            Ok(response) => peer_request::decode_message::<wire::GroupStatus>(response),
             Err(error) => Err(error),
         };
         let status = match status {
@@ -261,7 +259,6 @@ impl ReconcilerRound<'_> {
         let kind = if AgreementCommand::is_one(&command) { kind::AGREEMENTS } else { kind::LOANS };
         let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
         peer_request::decode_message(self.request_from_leader(group, &request).await?)
-            .map_err(ServeError::Unavailable)
     }
 
     /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.

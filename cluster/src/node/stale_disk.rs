@@ -189,7 +189,7 @@ pub(crate) async fn contact_peers(links: &LinkPool, router: &ShardRouter) -> Res
     join_all(handshakes).await;
     let Err(reason) = links.peer_versions().start_participating() else { return Ok(()) };
     notify_peers(links, router).await;
-    Err(NodeError::StaleDisk(reason))
+    Err(NodeError::StaleDisk(reason.to_string()))
 }
 
 /// Notifies all peers, so that this node is reported in the status of every node.
@@ -218,12 +218,12 @@ pub(crate) async fn watch_for_stale_disks(
 /// reason.
 async fn withdraw_when_stale(links: &LinkPool, router: &ShardRouter) -> String {
     let mut stale = links.peer_versions().stale_disk();
-    let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
-    let Ok(reason) = detected else { return std::future::pending().await };
+    let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone());
+    let Ok(Some(reason)) = detected else { return std::future::pending().await };
     tracing::error!(%reason, "stale disk: this node is leaving all its groups");
     router.close().await;
     notify_peers(links, router).await;
-    reason
+    reason.to_string()
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@
 //! therefore always in a state that the primary site was in, with no partial payments, and can take over from
 //! any such state (`log_time.rs`).
 
+mod error;
 pub(crate) mod fence;
 pub(crate) mod follower;
 mod position;

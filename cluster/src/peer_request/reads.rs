@@ -5,7 +5,8 @@
 //! to the names for as long as upgrades from such nodes are supported.
 
 use super::cut::{CutRequest, InFlightTransfers};
-use super::decode_message;
+use super::decode_request_message;
+use super::error::PeerRequestError;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
 use prost::Message;
@@ -69,10 +70,10 @@ macro_rules! queries {
             }
 
             #[allow(unused_variables, reason = "some queries have no message")]
-            fn by_name(name: &str, message: Bytes) -> Result<Self, String> {
+            fn by_name(name: &str, message: Bytes) -> Result<Self, PeerRequestError> {
                 match name {
-                    $(stringify!($name) => Ok(Self::$name $((decode_message::<$message>(message)?))?),)*
-                    _ => Err(format!("unknown query name {name}")),
+                    $(stringify!($name) => Ok(Self::$name $((decode_request_message::<$message>(message)?))?),)*
+                    _ => Err(PeerRequestError::UnknownQueryName(name.to_owned())),
                 }
             }
         }
@@ -230,11 +231,11 @@ impl ShardQuery {
     }
 
     /// Decodes a query whose first byte has already been read.
-    pub(super) fn decode(tag: u8, mut bytes: Bytes) -> Result<Self, String> {
+    pub(super) fn decode(tag: u8, mut bytes: Bytes) -> Result<Self, PeerRequestError> {
         if tag == NAMED_QUERY_TAG && !bytes.is_empty() {
             let length = usize::from(bytes.get_u8());
             if bytes.len() < length {
-                return Err("truncated query".to_owned());
+                return Err(PeerRequestError::TruncatedQuery);
             }
             let name = bytes.split_to(length);
             return Self::by_name(&String::from_utf8_lossy(&name), bytes);
@@ -243,7 +244,7 @@ impl ShardQuery {
             return Ok(Self::AuditBehind(u64::from_le_bytes(*index)));
         }
         let name = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(number, _)| *number == tag).map(|(_, name)| name);
-        Self::by_name(name.ok_or_else(|| format!("unknown query number {tag}"))?, bytes)
+        Self::by_name(name.ok_or(PeerRequestError::UnknownQueryNumber(tag))?, bytes)
     }
 }
 
@@ -277,7 +278,7 @@ mod tests {
         assert_eq!(&bytes[..], b"\x24\x09Portfolio");
         assert_eq!(
             ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),
-            Err("unknown query name Alien".to_owned())
+            Err(PeerRequestError::UnknownQueryName("Alien".to_owned()))
         );
         assert!(ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
     }

@@ -1,7 +1,8 @@
 //! The start of a shard that a split creates from a snapshot of its parent.
 
+use super::checkpoint_tables::TIME_PAGE;
 use super::machine::followed::{last_followed_index, set_copied_at, set_last_followed_index};
-use super::machine::{TIME_PAGE, read_meta};
+use super::meta::read_meta;
 use super::snapshot::install::SnapshotRewrite;
 use fen_raft::SnapshotMark;
 use fen_store::checkpoint::PageId;

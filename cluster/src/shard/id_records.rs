@@ -9,6 +9,7 @@
 //!
 //! **Limit.** The records stay in memory.
 
+use crate::shard::error::CheckpointTableError;
 use crate::shard::id_entries::{
     self, BackfillStage, ENTRY_BYTES, ForwardingRecordChange, IdEntry, SingleByteEncoding,
 };
@@ -152,8 +153,8 @@ impl ForwardingRecords {
     }
 
     /// Restores one checkpoint page, or returns why it is invalid.
-    pub(crate) fn restore(&mut self, page: &[u8]) -> Result<(), String> {
-        self.restore_page(page).ok_or_else(|| "a page of forwarding records is malformed".to_owned())
+    pub(crate) fn restore(&mut self, page: &[u8]) -> Result<(), CheckpointTableError> {
+        self.restore_page(page).ok_or(CheckpointTableError::ForwardingRecords)
     }
 
     fn restore_page(&mut self, page: &[u8]) -> Option<()> {
@@ -185,7 +186,7 @@ mod tests {
         disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));
         let mut restored = ForwardingRecords::default();
         for page in disk.values() {
-            assert_eq!(restored.restore(page), Ok(()));
+            restored.restore(page).unwrap();
         }
         assert_eq!((restored.generation, restored.to_bytes()), (records.generation, records.to_bytes()));
         written

@@ -18,33 +18,28 @@ mod sealer;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use super::meta::write_meta;
+use super::checkpoint_tables::{cluster_pages, restore_ledger, time_page};
+use super::meta::{read_meta, write_meta};
+use super::proposer_hints::ProposerHints;
 use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
-use crate::shard::books::{ClockSlew, ShardLedger, split_command};
+use crate::shard::books::{ShardLedger, split_command};
 use crate::shard::cross_shard_transfer::steps;
-use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
-use crate::shard::customer_records::{self, RecordPages};
-use crate::shard::id_records::{self, ForwardingRecords};
-use crate::shard::lending_quotas;
-use crate::shard::shard_dir::{CorruptionError, ShardDir};
+use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
-use crate::shard::slot_ownership::{self, OwnershipPages};
 use crate::shard::snapshot::{CheckpointRequest, CheckpointStage, ClearingSlots, ShardSnapshot, install};
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
 use checkpoint_writer::{CheckpointStep, CheckpointWriter};
 use fen_api::wire::PictureCut;
-use fen_ledger::LedgerError;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
-use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::{
     CheckpointProgress, EntryBatch, Executor, IsDeferrable, LogPosition, MachineResponse, ResponseRecipient,
     SnapshotMark, StateMachine, StateSnapshot,
 };
-use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId, PageStore};
+use fen_store::checkpoint::Generation;
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use fen_store::wal::SegmentNumber;
@@ -54,20 +49,8 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::watch;
 use zerocopy::{FromBytes, IntoBytes};
-
-/// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time,
-/// and its position in a followed log. Present from behaviour version 2.
-const TIME_TABLE: u16 = 258;
-pub(crate) const TIME_PAGE: PageId = PageId { table: TIME_TABLE, page: 0 };
-
-/// The checkpoint table with the grants at the checkpoint's log position. Present from behaviour version 3.
-const GRANTS_TABLE: u16 = 259;
-
-/// The checkpoint table with the initiators of open cross-shard payments. Present from behaviour version 5.
-const INITIATORS_TABLE: u16 = 260;
 
 /// Returns a shard's directory within the node's data directory.
 pub(crate) fn shard_dir(group: u32) -> PathBuf {
@@ -106,11 +89,8 @@ pub struct ShardMachine {
     aligned: AlignedBuffer,
     /// Counts towards the next checkpoint, because a restart replays the uncompressed commands.
     bytes_saved_by_compression: u64,
-    /// Whether the applied behaviour version allows compressed entries. The proposer reads it.
-    allows_compression: Arc<AtomicBool>,
-    /// The expiry time of the next pending transfer. The proposer reads it to advance time.
-    next_expiry: Arc<AtomicU64>,
-    witness: Option<Arc<dyn ApplyObserver>>,
+    proposer_hints: Arc<ProposerHints>,
+    observer: Option<Arc<dyn ApplyObserver>>,
     repairer: Option<Repairer>,
     /// Commands that failed on this or another replica.
     failures: ShardFailures,
@@ -168,7 +148,7 @@ impl ShardMachine {
         let (sealer, sealed) = ChunkSealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
         let checkpoint_writer =
             CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
-        let (tracker, next_expiry, aligned) = Default::default();
+        let (tracker, proposer_hints, aligned) = Default::default();
         let mut clearing = ClearingSlots::default();
         clearing.update(&books);
         let cut = Arc::new(clearing.build_snapshot_cut(&books));
@@ -192,9 +172,8 @@ impl ShardMachine {
             backup_request: None,
             aligned,
             bytes_saved_by_compression: 0,
-            allows_compression: Arc::default(),
-            next_expiry,
-            witness: None,
+            proposer_hints,
+            observer: None,
             repairer: None,
             failures: ShardFailures::default(),
             is_poisoned: false,
@@ -209,13 +188,13 @@ impl ShardMachine {
 
     /// Sets an observer.
     #[must_use]
-    pub fn with_apply_observer(mut self, witness: Option<Arc<dyn ApplyObserver>>) -> Self {
+    pub fn with_apply_observer(mut self, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
         let copied = self.books.slot_ownership().filter(|slot_ownership| slot_ownership.shard != self.number);
         // An early copy has no log position and will be replaced by another one.
-        if let (Some(witness), Some(slot_ownership), Some(_)) = (&witness, copied, self.meta.position) {
-            witness.on_copy(self.number, slot_ownership.shard, self.books.shard().applied().get());
+        if let (Some(observer), Some(slot_ownership), Some(_)) = (&observer, copied, self.meta.position) {
+            observer.on_copy(self.number, slot_ownership.shard, self.books.shard().applied().get());
         }
-        self.witness = witness;
+        self.observer = observer;
         self
     }
 
@@ -243,14 +222,9 @@ impl ShardMachine {
         self
     }
 
-    /// Returns a live view of the next pending transfer's expiry time.
-    pub fn next_expiry(&self) -> Arc<AtomicU64> {
-        self.next_expiry.clone()
-    }
-
-    /// Returns a live view of whether log entries may be compressed.
-    pub fn allows_compression(&self) -> Arc<AtomicBool> {
-        self.allows_compression.clone()
+    /// Returns the state that the proposer reads, which every applied entry updates.
+    pub fn proposer_hints(&self) -> Arc<ProposerHints> {
+        self.proposer_hints.clone()
     }
 
     /// Returns the tracker of pending cross-shard steps and their outcomes.
@@ -278,9 +252,7 @@ impl ShardMachine {
     fn publish_to_proposer(&self) {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
-        self.next_expiry.store(next.unwrap_or(u64::MAX), Ordering::Relaxed);
-        let allows_compression = self.shard().book().behaviour().compresses_log_entries();
-        self.allows_compression.store(allows_compression, Ordering::Relaxed);
+        self.proposer_hints.publish(next, self.shard().book().behaviour().compresses_log_entries());
         self.tracker.publish_table_state(self.books.cross_shard_transfers());
     }
 
@@ -310,7 +282,7 @@ impl ShardMachine {
         let mut packed = BytesMut::new();
         for (number, command) in (0..).zip(commands) {
             *command_index = number;
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             if recipient != ResponseRecipient::Client && injected_bug_skips(command, self.shard()) {
                 continue;
             }
@@ -425,82 +397,9 @@ impl Drop for ShardMachine {
     }
 }
 
-/// Restores the ledger from a checkpoint.
-pub(crate) fn restore_ledger(
-    number: u32,
-    behaviour_max: u16,
-    store: &PageStore,
-    journal: &Arc<Journal>,
-) -> io::Result<ShardLedger> {
-    let mut cross_shard_table = CrossShardTable::default();
-    let (mut ownership_pages, mut grants, mut initiators): (OwnershipPages, OwnershipPages, OwnershipPages) =
-        Default::default();
-    let mut pace = ClockSlew::default();
-    let mut forwarding_records = ForwardingRecords::default();
-    let (mut record_pages, mut quotas) = (RecordPages::default(), OwnershipPages::default());
-    let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
-        table::CROSS_SHARD_TABLE_ID => cross_shard_table.restore(bytes),
-        customer_records::CUSTOMER_RECORDS_TABLE_ID => record_pages.push_page(bytes),
-        slot_ownership::SLOT_OWNERSHIP_TABLE_ID => ownership_pages.push_page(bytes),
-        id_records::FORWARDING_RECORDS_TABLE_ID => forwarding_records.restore(bytes),
-        lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
-        GRANTS_TABLE => grants.push_page(bytes),
-        INITIATORS_TABLE => initiators.push_page(bytes),
-        TIME_TABLE => {
-            pace.proposed = bytes.first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
-            Ok(())
-        }
-        unknown => Err(format!("table {unknown} is unknown to this release")),
-    };
-    let restored = Shard::restore_with_other_tables(store, journal.clone(), &mut restore_page);
-    let shard = restored.map_err(|error| {
-        if matches!(error, LedgerError::Damaged(_)) {
-            CorruptionError::new_io_error(error)
-        } else {
-            io::Error::other(error)
-        }
-    })?;
-    let slot_ownership = ownership_pages.decode("the slot ownership table").map_err(io::Error::other)?;
-    let grants = grants.decode("the grants table").map_err(io::Error::other)?;
-    let initiators = initiators.decode("the payment initiator table").map_err(io::Error::other)?;
-    cross_shard_table.restore_initiators(initiators.unwrap_or_default());
-    let behaviour = shard.book().behaviour().get();
-    Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
-        .with_customer_records(record_pages.decode().map_err(io::Error::other)?)
-        .with_behaviour(behaviour, behaviour_max)?
-        .with_id_records(forwarding_records)
-        .with_lending_quotas(
-            quotas.decode("the lending quotas").map_err(io::Error::other)?.unwrap_or_default(),
-        )
-        .with_clock_slew(pace)
-        .with_grants(grants.unwrap_or_default()))
-}
-
-/// Returns the latest log time in a checkpoint's [`TIME_PAGE`].
-pub(crate) fn log_time_in(page: &[u8]) -> u64 {
-    page.get(8..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
-}
-
-/// Reads the log position from a checkpoint header.
-pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
-    if header.is_empty() {
-        return Ok(SnapshotMark::default());
-    }
-    let truncated = || io::Error::other("the checkpoint header has no log position");
-    let rest = header.get(size_of::<CheckpointHeader>()..).ok_or_else(truncated)?;
-    let (present, rest) = rest.split_first().ok_or_else(truncated)?;
-    let (term, rest) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
-    let (index, membership) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
-    let position = LogPosition { term: u64::from_le_bytes(*term), index: u64::from_le_bytes(*index) };
-    Ok(SnapshotMark {
-        position: (*present == 1).then_some(position),
-        membership: Bytes::copy_from_slice(membership),
-    })
-}
-
 /// Returns whether an injected bug skips this command, which must be a single payment with insufficient
 /// funds.
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 fn injected_bug_skips(command: &PackedCommand, shard: &Shard) -> bool {
     use crate::shard::kind;
     use fen_book::{AccountFlags, Transfer, TransferFlags};
@@ -528,8 +427,8 @@ impl StateMachine for ShardMachine {
         entry_batch: &EntryBatch,
         recipient: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
-        if let Some(witness) = &self.witness {
-            witness.on_apply(self.number, position, entry_batch);
+        if let Some(observer) = &self.observer {
+            observer.on_apply(self.number, position, entry_batch);
         }
         for (_, read) in
             self.scheduled_reads.extract_if(.., |(index, _)| *index < position.index).collect::<Vec<_>>()
@@ -592,37 +491,10 @@ impl StateMachine for ShardMachine {
 
     fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress> {
         let (frozen, pages) = self.books.shard_mut().freeze(SegmentNumber::FIRST);
-        let paged = |table, pages: Vec<Vec<u8>>| {
-            (0..).zip(pages).map(move |(page, bytes)| (PageId { table, page }, bytes))
-        };
-        let mut extra_pages: Vec<_> =
-            paged(table::CROSS_SHARD_TABLE_ID, self.books.cross_shard_transfers().to_checkpoint_pages())
-                .collect();
-        let slot_ownership = self
-            .books
-            .slot_ownership()
-            .map(slot_ownership::SlotOwnership::to_checkpoint_pages)
-            .unwrap_or_default();
-        extra_pages.extend(paged(slot_ownership::SLOT_OWNERSHIP_TABLE_ID, slot_ownership));
-        if !self.books.grants().is_empty() {
-            let grants = serde_json::to_vec(self.books.grants()).map_err(io::Error::other)?;
-            extra_pages.extend(paged(GRANTS_TABLE, slot_ownership::split_into_pages(&grants)));
-        }
-        let initiators = self.books.cross_shard_transfers().initiators().all();
-        if !initiators.is_empty() {
-            let initiators = serde_json::to_vec(initiators).map_err(io::Error::other)?;
-            extra_pages.extend(paged(INITIATORS_TABLE, slot_ownership::split_into_pages(&initiators)));
-        }
-        if self.books.behaviour() > INITIAL_BEHAVIOUR {
-            let mut page = vec![0; PAGE_BYTES];
-            page[..8].copy_from_slice(&self.books.clock_slew().proposed.to_le_bytes());
-            page[8..16].copy_from_slice(&self.latest_log_time.to_le_bytes());
-            followed::set_last_followed_index(&mut page, self.followed);
-            followed::set_copied_at(&mut page, self.copied_at);
-            extra_pages.push((TIME_PAGE, page));
-        }
-        let quotas = slot_ownership::split_into_pages(&self.books.lending_quotas().to_json_bytes());
-        extra_pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
+        let mut time_page = time_page(&self.books, self.latest_log_time);
+        followed::set_last_followed_index(&mut time_page, self.followed);
+        followed::set_copied_at(&mut time_page, self.copied_at);
+        let extra_pages = cluster_pages(&self.books, time_page)?;
         self.cuts[1] = Arc::new(self.cross_shard_cut());
         let mut header = frozen.as_bytes().to_vec();
         write_meta(&mut header, &meta);
@@ -675,9 +547,9 @@ impl StateMachine for ShardMachine {
         });
         let next = unpacked.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))?;
         next.activate(&self.shard_folder)?;
-        let shared = (self.next_expiry.clone(), self.tracker.clone(), self.allows_compression.clone());
-        let (witness, repairer, failures) =
-            (self.witness.take(), self.repairer.take(), self.failures.clone());
+        let shared = (self.proposer_hints.clone(), self.tracker.clone());
+        let (observer, repairer, failures) =
+            (self.observer.take(), self.repairer.take(), self.failures.clone());
         let books = (next, journal);
         let opened = Self::open_with_journal(
             self.number,
@@ -687,9 +559,9 @@ impl StateMachine for ShardMachine {
             &self.disk_space,
         )?;
         let opened =
-            opened.with_apply_observer(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
+            opened.with_apply_observer(observer).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
-        (self.next_expiry, self.tracker, self.allows_compression) = shared;
+        (self.proposer_hints, self.tracker) = shared;
         self.release_unserved_memory();
         self.publish_to_proposer();
         if self.meta != state_snapshot.meta {

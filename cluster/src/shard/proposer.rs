@@ -22,6 +22,7 @@ use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::id_entries;
 use crate::shard::kind;
 use crate::shard::new_ids::{AnnouncedIds, IdAnnouncementGuard};
+use crate::shard::proposer_hints::ProposerHints;
 use crate::shard::skipped::ShardFailures;
 use crate::shard::snapshot::SnapshotLeader;
 use crate::shard::tally::ClearingTally;
@@ -35,7 +36,6 @@ use fen_raft::{EntryBatch, Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
 use queue::CommandQueues;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -98,7 +98,7 @@ pub struct Proposer {
     /// The same for the steps that result from another shard's log.
     step_queue: mpsc::Sender<QueuedCommand>,
     step_memory_budget: Arc<Semaphore>,
-    next_expiry: Arc<AtomicU64>,
+    hints: Arc<ProposerHints>,
     outcomes: Arc<CrossShardTracker>,
     clock: Arc<dyn ProposalClock>,
     executor: Executor,
@@ -122,7 +122,7 @@ impl Proposer {
     /// Starts the proposer, which stops when the last clone is dropped.
     pub fn start(
         group: ReplicationGroup<ShardMachine>,
-        (next_expiry, allows_compression): (Arc<AtomicU64>, Arc<AtomicBool>),
+        hints: Arc<ProposerHints>,
         outcomes: Arc<CrossShardTracker>,
         (node, NodeEnvironment { clock, executor, indexes: data_dir, .. }): (NodeId, NodeEnvironment),
         (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
@@ -130,13 +130,7 @@ impl Proposer {
         let (queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let (step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
-        tokio::spawn(run_batcher(
-            group.clone(),
-            clock.clone(),
-            queued,
-            (disk.clone(), node),
-            allows_compression,
-        ));
+        tokio::spawn(run_batcher(group.clone(), clock.clone(), queued, (disk.clone(), node), hints.clone()));
         let memory_budget = Arc::new(Semaphore::new(PENDING_KIB_MAX));
         let (retained_snapshot, snapshot_leader) = (RetainedSnapshot::default(), SnapshotLeader::default());
         let audit_cache = AuditCache::default();
@@ -146,7 +140,7 @@ impl Proposer {
             memory_budget,
             step_queue,
             step_memory_budget: Arc::new(Semaphore::new(PENDING_STEP_KIB_MAX)),
-            next_expiry,
+            hints,
             outcomes,
             clock,
             executor,
@@ -165,7 +159,7 @@ impl Proposer {
         tokio::spawn(advance_clock_when_idle(
             proposer.queue.downgrade(),
             proposer.group.clone(),
-            proposer.next_expiry.clone(),
+            proposer.hints.clone(),
             proposer.clock.clone(),
             proposer.disk.clone(),
             (proposer.retained_snapshot.clone(), proposer.audit_cache.clone()),
@@ -219,7 +213,7 @@ impl Proposer {
 
     /// Releases expired reservations before a read.
     pub(crate) async fn release_expired(&self) -> Result<(), ServeError> {
-        if self.next_expiry.load(Ordering::Relaxed) <= self.clock.now() {
+        if self.hints.next_expiry() <= self.clock.now() {
             match self.submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() }).await {
                 // A full disk accepts no writes, not even a clock pulse, but the existing state can still be
                 // read.
@@ -384,7 +378,7 @@ async fn run_batcher(
     clock: Arc<dyn ProposalClock>,
     mut queue: CommandQueues<QueuedCommand>,
     (disk, node): (DiskSpace, NodeId),
-    allows_compression: Arc<AtomicBool>,
+    hints: Arc<ProposerHints>,
 ) {
     let (in_flight, small_slot) = (Arc::new(Semaphore::new(ENTRY_BATCHES_MAX)), Arc::new(Semaphore::new(1)));
     let (mut carried_over, mut batching_delay): (Option<QueuedCommand>, _) = (None, BatchingDelay::default());
@@ -418,7 +412,7 @@ async fn run_batcher(
             drop(first.waiter.reply.send(Err(disk_full_error(node))));
             continue;
         }
-        let packer = EntryBatchPacker::default().with_compression(allows_compression.load(Ordering::Relaxed));
+        let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
         let mut builder = BatchBuilder::starting_with(first, packer);
         let small_permit = if builder.is_small() {
             let is_first = small_slot.available_permits() > 0;
@@ -561,13 +555,13 @@ fn send_responses(
 async fn advance_clock_when_idle(
     queue: mpsc::WeakSender<QueuedCommand>,
     group: ReplicationGroup<ShardMachine>,
-    next_expiry: Arc<AtomicU64>,
+    hints: Arc<ProposerHints>,
     clock: Arc<dyn ProposalClock>,
     disk: DiskSpace,
     (retained, audit_cache): (RetainedSnapshot, AuditCache),
 ) {
     loop {
-        let time_to_expiry = next_expiry.load(Ordering::Relaxed).saturating_sub(clock.now());
+        let time_to_expiry = hints.next_expiry().saturating_sub(clock.now());
         tokio::time::sleep(
             Duration::from_nanos(time_to_expiry).clamp(PULSE_INTERVAL_MIN, PULSE_INTERVAL_MAX),
         )
@@ -578,10 +572,7 @@ async fn advance_clock_when_idle(
             .take_if(|(requested_at, _)| requested_at.elapsed() > SNAPSHOT_RETENTION);
         audit_cache.evict_expired();
         let Some(queue) = queue.upgrade() else { return };
-        if next_expiry.load(Ordering::Relaxed) <= clock.now()
-            && group.status().is_leader
-            && !disk.has_waiters()
-        {
+        if hints.next_expiry() <= clock.now() && group.status().is_leader && !disk.has_waiters() {
             let command = PackedCommand { kind: kind::PULSE, body: Bytes::new() };
             let (response, done) = oneshot::channel();
             // If the queue is full, its commands advance the clock anyway.

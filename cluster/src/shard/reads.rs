@@ -381,7 +381,7 @@ impl ShardReader<'_> {
     }
 
     async fn account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
-        let mut filter = records::account_filter(&filter).map_err(ServeError::Rejected)?;
+        let mut filter = records::account_filter(&filter).map_err(ServeError::rejected)?;
         if home(filter.account_id) == Home::Everywhere {
             filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         }
@@ -399,7 +399,7 @@ impl ShardReader<'_> {
     }
 
     async fn read_balance_history(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
-        let filter = records::account_filter(&filter).map_err(ServeError::Rejected)?;
+        let filter = records::account_filter(&filter).map_err(ServeError::rejected)?;
         let tail = move |machine: &ShardMachine| {
             (history::tail_balances(machine.shard().book(), &filter), machine.shard().journal().clone())
         };
@@ -415,7 +415,7 @@ impl ShardReader<'_> {
     }
 
     async fn query_accounts(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
-        let filter = records::query_filter(&filter).map_err(ServeError::Rejected)?;
+        let filter = records::query_filter(&filter).map_err(ServeError::rejected)?;
         let accounts = self.read_state(move |machine| {
             let books = machine.books();
             let found = books.shard().book().query_accounts(&filter).into_iter();
@@ -426,7 +426,7 @@ impl ShardReader<'_> {
     }
 
     async fn query_transfers(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
-        let mut filter = records::query_filter(&filter).map_err(ServeError::Rejected)?;
+        let mut filter = records::query_filter(&filter).map_err(ServeError::rejected)?;
         filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         let tail = move |machine: &ShardMachine| {
             (history::tail_query(machine.shard().book(), &filter), machine.shard().journal().clone())

@@ -11,6 +11,7 @@
 //!
 //! Tested in `books/tests.rs` on in-memory ledgers, and in `tests/shard_split.rs` on nodes.
 
+use crate::shard::error::CheckpointTableError;
 use bytes::Bytes;
 use fen_book::home::{Home, Slot, Slots, home};
 use fen_book::{Account, AccountId, Amount, Balances, Timestamp};
@@ -211,18 +212,23 @@ pub(crate) struct OwnershipPages(Vec<u8>);
 
 impl OwnershipPages {
     /// Appends the next page, or returns why it is invalid.
-    pub(crate) fn push_page(&mut self, page: &[u8]) -> Result<(), String> {
-        let (count, rest) = page.split_first_chunk::<8>().ok_or("page has no length prefix")?;
+    pub(crate) fn push_page(&mut self, page: &[u8]) -> Result<(), CheckpointTableError> {
+        let (count, rest) = page.split_first_chunk::<8>().ok_or(CheckpointTableError::MissingLength)?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
-        self.0.extend_from_slice(rest.get(..count).ok_or("page is shorter than its length prefix")?);
+        self.0.extend_from_slice(rest.get(..count).ok_or(CheckpointTableError::TruncatedPage)?);
         Ok(())
     }
 
     /// Decodes the accumulated JSON. Returns `None` if there were no pages.
-    pub(crate) fn decode<T: DeserializeOwned>(self, name: &str) -> Result<Option<T>, String> {
+    pub(crate) fn decode<T: DeserializeOwned>(
+        self,
+        table: &'static str,
+    ) -> Result<Option<T>, CheckpointTableError> {
         if self.0.is_empty() {
             return Ok(None);
         }
-        serde_json::from_slice(&self.0).map(Some).map_err(|error| format!("{name}: {error}"))
+        serde_json::from_slice(&self.0)
+            .map(Some)
+            .map_err(|source| CheckpointTableError::Json { table, source })
     }
 }

@@ -39,27 +39,38 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const UNSHARE_ARGS: [&str; 8] =
     ["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
+/// The reason why the program cannot run in its own namespaces.
+#[derive(Debug, thiserror::Error)]
+pub enum SandboxError {
+    /// Namespaces are not permitted, or a tool is missing.
+    #[error(transparent)]
+    Probe(LoadError),
+    /// The program cannot be located or re-executed.
+    #[error(transparent)]
+    Exec(std::io::Error),
+}
+
 /// Re-executes this program in its own namespaces, if the machine permits it. Returns `Ok` in the re-executed
 /// process, or the reason if it cannot be re-executed.
 ///
 /// # Errors
 /// Returns an error if namespaces are not permitted or a tool is missing.
-pub fn reexec_in_namespaces() -> Result<(), String> {
+pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
     use std::os::unix::process::CommandExt as _;
     if std::env::var_os(SANDBOX_ENV).is_some() {
         return Ok(());
     }
     let mut probe = Command::new("unshare");
     run_tool(probe.args(UNSHARE_ARGS).args(["ip", "link", "add", "fen0", "type", "bridge"]))
-        .map_err(|fault| fault.to_string())?;
-    let executable = std::env::current_exe().map_err(|error| error.to_string())?;
+        .map_err(SandboxError::Probe)?;
+    let executable = std::env::current_exe().map_err(SandboxError::Exec)?;
     let exec_error = Command::new("unshare")
         .args(UNSHARE_ARGS)
         .arg(executable)
         .args(std::env::args_os().skip(1))
         .env(SANDBOX_ENV, "1")
         .exec();
-    Err(exec_error.to_string())
+    Err(SandboxError::Exec(exec_error))
 }
 
 /// Runs a tool. On failure, its standard error becomes the error message.

@@ -27,7 +27,6 @@ use clap::{Args, ValueEnum};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
-use fen_json::{FieldPath as Place, Json};
 use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::search::FOUND_MAX;
 use fen_ledger::{
@@ -64,7 +63,7 @@ pub struct Selection {
     #[arg(long, value_name = "NUMBER")]
     ledger: Vec<u32>,
     /// Only this account's transfers. Can be repeated.
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = fen_json::parse_id)]
     account: Vec<u128>,
     /// Accounts as of the end of this business date. For loans: a table, as of the present business date.
     #[arg(long, value_name = "DATE", value_parser = parse_date, conflicts_with_all = ["from", "to"])]
@@ -107,25 +106,28 @@ enum PeriodBound {
     Timestamp(Timestamp),
 }
 
-impl std::str::FromStr for PeriodBound {
-    type Err = String;
+/// An invalid date on the command line.
+#[derive(Debug, thiserror::Error)]
+enum DateError {
+    #[error("invalid date '{text}': use YYYY-MM-DD")]
+    Date { text: String },
+    #[error("{text:?} is not a date (2026-03-31) or a timestamp")]
+    PeriodBound { text: String },
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl std::str::FromStr for PeriodBound {
+    type Err = DateError;
+
+    fn from_str(text: &str) -> Result<Self, DateError> {
         if let Ok(nanoseconds) = text.parse::<u64>() {
             return Ok(Self::Timestamp(Timestamp::new(nanoseconds)));
         }
-        Day::parse(text)
-            .map(Self::Date)
-            .ok_or_else(|| format!("{text:?} is not a date (2026-03-31) or a timestamp"))
+        Day::parse(text).map(Self::Date).ok_or_else(|| DateError::PeriodBound { text: text.to_owned() })
     }
 }
 
-fn parse_date(text: &str) -> Result<Day, String> {
-    Day::parse(text).ok_or_else(|| format!("invalid date '{text}': use YYYY-MM-DD"))
-}
-
-fn id(text: &str) -> Result<u128, String> {
-    fen_json::id(&Json::Text(text.into()), &Place::Root).map_err(|error| error.reason)
+fn parse_date(text: &str) -> Result<Day, DateError> {
+    Day::parse(text).ok_or_else(|| DateError::Date { text: text.to_owned() })
 }
 
 /// An error that prevents an export.
@@ -240,11 +242,9 @@ impl Selection {
         }
         let directory = self.books.certificates.as_deref();
         let token = Token::from_environment().map_err(ExportError::Usage)?;
-        let security = directory.map(|directory| match token {
-            Some(_) => ClientSecurity::for_token(directory, fen_net::NODES_NAME),
-            None => ClientSecurity::from_directory(directory, fen_net::NODES_NAME),
-        });
-        let security = security.transpose().map_err(ExportError::Unreachable)?;
+        let security =
+            directory.map(|directory| ClientSecurity::load(directory, fen_net::NODES_NAME, token.is_some()));
+        let security = security.transpose().map_err(|error| ExportError::Unreachable(error.to_string()))?;
         let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
         let connect = || Client::with_token(token.clone(), &self.books.endpoint, options.clone());
         let network =

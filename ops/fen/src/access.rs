@@ -185,7 +185,7 @@ pub(crate) async fn send_request(
     client: &Client,
     request: &AccessControlRequest,
 ) -> Result<AccessReply, Failure> {
-    let json = serde_json::to_string(request).map_err(|error| Failure::usage(error.to_string()))?;
+    let json = serde_json::to_string(request).map_err(Failure::usage)?;
     let reply = client.access(&json).await.map_err(client_failure)?;
     serde_json::from_str(&reply).map_err(|error| {
         Failure::unreachable(format!("cannot parse the response: {error}"))

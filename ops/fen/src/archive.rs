@@ -1,5 +1,6 @@
 //! `fen archive`: moves old journal segments to another location, where they remain readable.
 
+use crate::argument_error::ArgumentError;
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::connect::{self, ClusterArgs};
 use crate::errors::{ledger_stopped, open_existing};
@@ -42,8 +43,8 @@ pub(crate) struct Arguments {
     to: Option<PathBuf>,
 }
 
-fn parse_date(text: &str) -> Result<Day, String> {
-    Day::parse(text).ok_or_else(|| format!("{text:?} is not a date; write it as 2026-03-31"))
+fn parse_date(text: &str) -> Result<Day, ArgumentError> {
+    Day::parse(text).ok_or_else(|| ArgumentError::ArchiveDate { text: text.to_owned() })
 }
 
 /// Runs the command.
@@ -109,7 +110,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
     let bar = crate::progress::items_bar("archive", 0);
     let moved = ledger.archive_before(before, |_| bar.inc(1));
     bar.finish_and_clear();
-    let moved = moved.map_err(|error| Failure::rejected(error.to_string()))?;
+    let moved = moved.map_err(Failure::rejected)?;
     let segments = plural(u64::from(moved), "segment", "segments");
     let message = format!("{} {segments} moved\n", count(moved));
     print_stdout(&if json { format!("{}\n", serde_json::json!({ "moved": moved })) } else { message })?;

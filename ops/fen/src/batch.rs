@@ -18,6 +18,7 @@ mod submit;
 
 pub(crate) use location::{BatchLocation, LedgerWithPaymentFiles};
 
+use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::user_name_parser;
@@ -99,11 +100,11 @@ struct FileArguments {
 }
 
 /// Parses a message id, for `value_parser`.
-fn parse_message_id(text: &str) -> Result<String, String> {
+fn parse_message_id(text: &str) -> Result<String, ArgumentError> {
     if (1..=35).contains(&text.chars().count()) {
         return Ok(text.to_owned());
     }
-    Err(translate!("cli-batch-must-be-1-to-35-characters"))
+    Err(ArgumentError::MessageId)
 }
 
 /// Show submitted files, or one of them.

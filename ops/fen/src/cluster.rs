@@ -276,7 +276,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Prepare(options) => prepare::prepare_cluster(options, json)?,
         Command::Init(init) => {
             let configs = init.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-            let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
+            let configs = configs.map_err(Failure::usage)?;
             let entries =
                 init.configs.iter().map(|file| read_node_entry(file)).collect::<Result<Vec<_>, _>>()?;
             block_on(bootstrap_cluster(&configs, entries, (init.shards, init.replicas)))?;
@@ -383,7 +383,7 @@ async fn bootstrap_cluster(
     (shards, replicas): (u32, u32),
 ) -> Result<(), Failure> {
     let first = configs.first().ok_or_else(|| Failure::usage("no node configuration was specified"))?;
-    let certificates = first.read_pem_credentials().map_err(|error| Failure::usage(error.to_string()))?;
+    let certificates = first.read_pem_credentials().map_err(Failure::usage)?;
     let security = certificates.map(|pem| pem.client_security());
     let options = ClientOptions { security, ..ClientOptions::default() };
     // Try both the advertised address and the listen address: a published port may be unreachable from the
@@ -408,5 +408,5 @@ async fn bootstrap_cluster(
 
 /// Reads a node's id and advertised addresses from its configuration.
 fn read_node_entry(file: &Path) -> Result<wire::Node, Failure> {
-    fen_cluster::config::read_node_entry(file).map_err(|error| Failure::usage(error.to_string()))
+    fen_cluster::config::read_node_entry(file).map_err(Failure::usage)
 }

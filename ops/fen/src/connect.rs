@@ -88,8 +88,12 @@ impl ClusterArgs {
 
     /// Creates a client that authenticates with its certificate only, even if a token was given.
     pub(crate) fn client_without_token(&self) -> Result<Client, Failure> {
-        let security = self.certificates.as_deref().map(|dir| load_tls_settings(dir, false)).transpose();
-        let security = security.map_err(Failure::unreachable)?;
+        let security = self
+            .certificates
+            .as_deref()
+            .map(|dir| ClientSecurity::load(dir, fen_net::NODES_NAME, false))
+            .transpose();
+        let security = security.map_err(|error| Failure::unreachable(error.to_string()))?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
         Client::new(&self.endpoint, options).map_err(client_failure)
     }
@@ -120,8 +124,11 @@ impl ClusterArgs {
     /// Creates a client for one node with a short timeout, to check quickly whether it responds.
     pub(crate) fn probe_client(&self, address: &str) -> Result<Client, ClientError> {
         let token = load_bearer_token()?;
-        let security = self.certificates.as_deref().map(|dir| load_tls_settings(dir, token.is_some()));
-        let security = security.transpose().map_err(ClientError::Setup)?;
+        let security = self
+            .certificates
+            .as_deref()
+            .map(|dir| ClientSecurity::load(dir, fen_net::NODES_NAME, token.is_some()));
+        let security = security.transpose().map_err(|error| ClientError::Setup(error.to_string()))?;
         let options = ClientOptions { patience: PROBE_TIMEOUT, attempt: PROBE_TIMEOUT, security };
         Client::with_token(token, &[address.to_owned()], options)
     }
@@ -140,19 +147,10 @@ impl ClusterArgs {
     }
 }
 
-/// Loads the TLS settings. A caller with a token needs no client certificate.
-fn load_tls_settings(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
-    if has_token {
-        ClientSecurity::for_token(dir, fen_net::NODES_NAME)
-    } else {
-        ClientSecurity::from_directory(dir, fen_net::NODES_NAME)
-    }
-}
-
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     let has_token = load_bearer_token().map_err(client_failure)?.is_some();
-    load_tls_settings(dir, has_token).map_err(|reason| {
-        Failure::unreachable(reason)
+    ClientSecurity::load(dir, fen_net::NODES_NAME, has_token).map_err(|error| {
+        Failure::unreachable(error.to_string())
             .with_help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
     })
 }

@@ -186,7 +186,7 @@ fn stored_or_default_record(current: Option<&CustomerResponse>) -> Result<Custom
         shares_facts: current.is_some_and(|current| current.shares_facts),
         reference: current
             .map_or(Ok(0), |current| parse_id_or_iban(&current.reference))
-            .map_err(Failure::unreachable)?,
+            .map_err(|error| Failure::unreachable(error.to_string()))?,
     })
 }
 

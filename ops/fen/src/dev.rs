@@ -121,7 +121,7 @@ pub(crate) async fn console_link(
 fn local_cluster_failure(error: LocalError) -> Failure {
     match error {
         LocalError::LayoutMismatch(_) | LocalError::SecurityMismatch { .. } | LocalError::Config(_) => {
-            Failure::usage(error.to_string())
+            Failure::usage(error)
         }
         LocalError::Io { .. } | LocalError::Certificates(_) => Failure::unreachable(error.to_string()),
         LocalError::Client(error) => crate::connect::client_failure(error),

@@ -1,11 +1,12 @@
 //! The `--encoding` option of the commands that read CSV files.
 
+use crate::argument_error::ArgumentError;
 use fen_tabular::{TableError, TextEncoding};
 use std::fmt::Display;
 
 /// Parses the value of `--encoding`.
-pub(crate) fn parse_encoding(name: &str) -> Result<TextEncoding, String> {
-    TextEncoding::from_label(name).ok_or_else(|| translate!("cli-customer-is-not-known-encoding", name))
+pub(crate) fn parse_encoding(name: &str) -> Result<TextEncoding, ArgumentError> {
+    TextEncoding::from_label(name).ok_or_else(|| ArgumentError::Encoding { name: name.to_owned() })
 }
 
 /// Appends the remedy to the message of an encoding error.

@@ -87,7 +87,7 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
     match error {
         CertificateError::Rejected(reason) => Failure::rejected(reason),
         CertificateError::File { .. } => Failure::unreachable(error.to_string()),
-        CertificateError::Authority(error) => Failure::rejected(error.to_string()),
+        CertificateError::Authority(error) => Failure::rejected(error),
     }
 }
 

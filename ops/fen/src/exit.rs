@@ -67,18 +67,18 @@ impl Failure {
     }
 
     /// Creates a failure for invalid or rejected input.
-    pub(crate) fn rejected(message: impl Into<String>) -> Self {
-        Self::new(Exit::Rejected, message.into())
+    pub(crate) fn rejected(message: impl std::fmt::Display) -> Self {
+        Self::new(Exit::Rejected, message.to_string())
     }
 
     /// Creates a failure for a record or node that does not exist. The exit code is that of a rejection.
-    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+    pub(crate) fn not_found(message: impl std::fmt::Display) -> Self {
         Self::rejected(message).with_code(ErrorCode::NotFound)
     }
 
     /// Creates a failure for an invalid command line, configuration or mapping.
-    pub(crate) fn usage(message: impl Into<String>) -> Self {
-        Self::new(Exit::Usage, message.into())
+    pub(crate) fn usage(message: impl std::fmt::Display) -> Self {
+        Self::new(Exit::Usage, message.to_string())
     }
 
     /// Creates a failure for a resource that cannot be opened, read, written or reached.

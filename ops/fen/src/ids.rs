@@ -1,18 +1,19 @@
 //! Parsers for ids, dates and names on the command line.
 
+use crate::argument_error::ArgumentError;
 use clap::builder::{StringValueParser, TypedValueParser};
 use fen_terms::Day;
 
 /// Parses an id in decimal, `0x` hexadecimal or UUID form, or an account's IBAN. For use as a `value_parser`.
-pub(crate) fn parse_id_or_iban(text: &str) -> Result<u128, String> {
+pub(crate) fn parse_id_or_iban(text: &str) -> Result<u128, ArgumentError> {
     fen_json::parse_id(text.trim())
         .or_else(|error| fen_payments::values::lenient_iban(text).ok_or(error))
-        .map_err(|error| crate::i18n::english_or(error, text!("cli-common-invalid-id")))
+        .map_err(|source| ArgumentError::Id { source })
 }
 
 /// Parses a date. For use as a `value_parser`.
-pub(crate) fn parse_day(text: &str) -> Result<Day, String> {
-    Day::parse(text).ok_or_else(|| translate!("cli-common-is-not-date-like-2026-03-02", text))
+pub(crate) fn parse_day(text: &str) -> Result<Day, ArgumentError> {
+    Day::parse(text).ok_or_else(|| ArgumentError::Date { text: text.to_owned() })
 }
 
 /// Parses a user's name, as a `value_parser`. Surrounding whitespace is trimmed so that it cannot make one

@@ -6,6 +6,7 @@
 mod guess;
 mod summary;
 
+use crate::argument_error::ArgumentError;
 use crate::books::{cluster_args, cluster_for_long_work};
 use crate::errors::open;
 use crate::exit::{Exit, Failure};
@@ -61,9 +62,9 @@ pub(crate) struct Arguments {
     batch: usize,
 }
 
-fn parse_batch_size(text: &str) -> Result<usize, String> {
+fn parse_batch_size(text: &str) -> Result<usize, ArgumentError> {
     let size = text.parse().ok().filter(|size| (1..=EVENTS_MAX).contains(size));
-    size.ok_or_else(|| format!("must be a number from 1 to {EVENTS_MAX}"))
+    size.ok_or(ArgumentError::BatchSize { max: EVENTS_MAX })
 }
 
 impl Arguments {

@@ -189,6 +189,6 @@ pub(crate) fn interest_failure(error: InterestError) -> Failure {
         InterestError::Books(error) => Failure::from(error),
         error @ InterestError::NotADeposit => Failure::not_found(error.to_string())
             .with_help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")),
-        error @ InterestError::Terms(_) => Failure::rejected(error.to_string()),
+        error @ InterestError::Terms(_) => Failure::rejected(error),
     }
 }

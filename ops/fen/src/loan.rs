@@ -101,7 +101,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         print_stdout(&to_json_line(&loan)?)?;
     } else {
-        let account = parse_id_or_iban(&loan.account_id).map_err(Failure::unreachable)?;
+        let account =
+            parse_id_or_iban(&loan.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
         let account = connection.account(AccountId::new(account))?;
         print_stdout(&format_loan(&loan, account.map_or(0, |account| account.ledger.get())))?;
     }

@@ -59,6 +59,7 @@ macro_rules! translate_paragraph {
 mod access;
 mod account;
 mod archive;
+mod argument_error;
 mod batch;
 mod bench;
 mod books;

@@ -11,14 +11,18 @@ const SAMPLING_FREQUENCY_HZ: i32 = 99;
 /// Libraries in which a sample is skipped, because unwinding there can deadlock.
 const SKIPPED_LIBRARIES: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
 
+/// A failure of the profiler.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot take a CPU profile: {0}")]
+pub(crate) struct ProfilerError(#[from] pprof::Error);
+
 /// Samples the process for a duration. Fails while another profile is in progress.
-pub(crate) fn capture_cpu_profile(duration: Duration) -> Result<String, String> {
-    let describe = |error: pprof::Error| format!("cannot take a CPU profile: {error}");
+pub(crate) fn capture_cpu_profile(duration: Duration) -> Result<String, ProfilerError> {
     let builder =
         pprof::ProfilerGuardBuilder::default().frequency(SAMPLING_FREQUENCY_HZ).blocklist(&SKIPPED_LIBRARIES);
-    let guard = builder.build().map_err(describe)?;
+    let guard = builder.build()?;
     std::thread::sleep(duration);
-    let report = guard.report().build().map_err(describe)?;
+    let report = guard.report().build()?;
     let mut stacks: BTreeMap<String, isize> = BTreeMap::new();
     for (frames, samples) in &report.data {
         let functions = frames.frames.iter().flatten().rev().map(|symbol| symbol.name().replace(';', ","));

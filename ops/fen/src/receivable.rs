@@ -1,6 +1,7 @@
 //! `fen receivable`: confirms, assigns and sells what a buyer owes its suppliers, which is paid on the due
 //! date.
 
+use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -145,8 +146,8 @@ struct ReceivablePart {
     books: LedgerArguments,
 }
 
-fn parse_percent(text: &str) -> Result<Percent, String> {
-    Percent::parse(text).ok_or_else(|| translate!("cli-receivable-is-not-rate-like-3-6", text))
+fn parse_percent(text: &str) -> Result<Percent, ArgumentError> {
+    Percent::parse(text).ok_or_else(|| ArgumentError::Rate { text: text.to_owned() })
 }
 
 /// Runs the command.

@@ -87,8 +87,7 @@ impl ListArguments {
                 }
             })
         };
-        Screener::new(self.files.iter().map(read).collect::<Result<_, _>>()?)
-            .map_err(|error| Failure::usage(error.to_string()))
+        Screener::new(self.files.iter().map(read).collect::<Result<_, _>>()?).map_err(Failure::usage)
     }
 
     /// Describes the lists by hash, so that a decision can be reproduced.

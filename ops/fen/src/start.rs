@@ -78,7 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         create_archive(&config)?;
     }
     #[cfg(feature = "profiling")]
-    fen_cluster::diagnostics::set_profiler(crate::profiler::capture_cpu_profile);
+    fen_cluster::diagnostics::set_profiler(|duration| Ok(crate::profiler::capture_cpu_profile(duration)?));
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
     let traces = arguments.traces.clone().or(from_environment);
     connect::block_on(async {
@@ -104,11 +104,21 @@ fn create_archive(config: &Config) -> Result<(), Failure> {
     }
 }
 
+/// An invalid configuration file, or an invalid option that overrides it.
+#[derive(Debug, thiserror::Error)]
+enum ConfigError {
+    #[error(transparent)]
+    File(#[from] NodeError),
+    /// The cause begins with the key, which is also the name of the option.
+    #[error("--{0}")]
+    Zone(#[source] fen_cluster::ConfigError),
+}
+
 /// Reads the configuration, and applies the command line to it.
-fn read_config(arguments: &Arguments) -> Result<Config, String> {
-    let config = with_test_timing(Config::read(&arguments.config).map_err(|error| error.to_string())?);
+fn read_config(arguments: &Arguments) -> Result<Config, ConfigError> {
+    let config = with_test_timing(Config::read(&arguments.config)?);
     let Some(zone) = &arguments.zone else { return Ok(config) };
-    config.with_zone(zone).map_err(|reason| format!("--{reason}"))
+    config.with_zone(zone).map_err(ConfigError::Zone)
 }
 
 /// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of

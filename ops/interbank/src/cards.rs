@@ -179,12 +179,12 @@ impl CardService {
 }
 
 /// Returns the method, path and body of the request for a command. A card number is rejected before it is sent.
-pub fn build_card_request(command: &CardCommand) -> Result<(&'static str, String, Vec<u8>), String> {
+pub fn build_card_request(command: &CardCommand) -> Result<(&'static str, String, Vec<u8>), ApiError> {
     let (CardCommand::Issue { card, .. }
     | CardCommand::Block { card }
     | CardCommand::Unblock { card }
     | CardCommand::Show { card, .. }) = command;
-    CardToken::parse(card).map_err(|error| error.to_string())?;
+    CardToken::parse(card)?;
     Ok(match command {
         CardCommand::Issue { account, programme, .. } => {
             let body = json!({"card": card, "account": account, "programme": programme});
@@ -194,7 +194,7 @@ pub fn build_card_request(command: &CardCommand) -> Result<(&'static str, String
         CardCommand::Unblock { .. } => ("POST", format!("/v1/cards/{card}/unblock"), Vec::new()),
         CardCommand::Show { transaction: None, .. } => ("GET", format!("/v1/cards/{card}"), Vec::new()),
         CardCommand::Show { transaction: Some(id), .. } => {
-            check_identifier("transaction", id).map_err(|error| error.to_string())?;
+            check_identifier("transaction", id)?;
             ("GET", format!("/v1/cards/{card}/transactions/{id}"), Vec::new())
         }
     })

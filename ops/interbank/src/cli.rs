@@ -173,10 +173,11 @@ fn build_service_call(task: &InterbankTask) -> Result<ServiceCall, InterbankErro
         T::Message { hash: Some(_) } => {
             return Err(InterbankError::invalid("hash", "expected 64 hexadecimal digits"));
         }
-        T::Screening(action) => {
-            screening::build_screening_request(action).map_err(InterbankError::Invalid)?
+        T::Screening(action) => screening::build_screening_request(action)
+            .map_err(|error| InterbankError::Invalid(error.to_string()))?,
+        T::Card(command) => {
+            cards::build_card_request(command).map_err(|error| InterbankError::Invalid(error.to_string()))?
         }
-        T::Card(command) => cards::build_card_request(command).map_err(InterbankError::Invalid)?,
     })
 }
 

@@ -137,16 +137,32 @@ pub(crate) struct PaymentRules {
     pub(crate) accounts: SchemeAccounts,
 }
 
+/// An invalid configuration file.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConfigError {
+    /// `diagnostic` replaces the parser's error, which holds the entire file, including `key_command`.
+    #[error("{diagnostic}")]
+    Toml { diagnostic: String },
+    #[error("listen: an address other than loopback needs the table [tls]")]
+    PlaintextListener,
+    #[error("user '{user}': token_sha256 must have 64 lower-case hex digits")]
+    TokenHash { user: String },
+    #[error("user '{user}': another user has the same token")]
+    DuplicateToken { user: String },
+}
+
 impl InterbankConfig {
     /// Reads and checks a configuration file.
     pub(crate) fn read(file: &Path) -> Result<Self, InterbankError> {
-        let invalid = |cause: String| InterbankError::invalid(file.display(), cause);
-        let text = std::fs::read_to_string(file).map_err(|error| invalid(error.to_string()))?;
-        Self::parse(&text, file.parent().unwrap_or(Path::new("."))).map_err(invalid)
+        let text =
+            std::fs::read_to_string(file).map_err(|error| InterbankError::invalid(file.display(), error))?;
+        Self::parse(&text, file.parent().unwrap_or(Path::new(".")))
+            .map_err(|error| InterbankError::invalid(file.display(), error))
     }
 
-    pub(crate) fn parse(text: &str, base: &Path) -> Result<Self, String> {
-        let mut config: Self = toml::from_str(text).map_err(|error| error.to_string())?;
+    pub(crate) fn parse(text: &str, base: &Path) -> Result<Self, ConfigError> {
+        let mut config: Self =
+            toml::from_str(text).map_err(|error| ConfigError::Toml { diagnostic: error.to_string() })?;
         let TransportConfig { inbox, outbox, ca, certificate, key, .. } = &mut config.transport;
         let optional = [&mut config.certificates, &mut config.token, inbox, outbox, ca, certificate, key];
         let mut paths: Vec<&mut PathBuf> = optional.into_iter().flatten().collect();
@@ -162,15 +178,15 @@ impl InterbankConfig {
             config.scheme = base.join(&config.scheme).display().to_string();
         }
         if config.tls.is_none() && !config.listen.ip().is_loopback() {
-            return Err("listen: an address other than loopback needs the table [tls]".to_owned());
+            return Err(ConfigError::PlaintextListener);
         }
         for (index, user) in config.user.iter().enumerate() {
             let hash = &user.token_sha256;
             if hash.len() != 64 || !hash.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
-                return Err(format!("user '{}': token_sha256 must have 64 lower-case hex digits", user.name));
+                return Err(ConfigError::TokenHash { user: user.name.clone() });
             }
             if config.user[..index].iter().any(|other| other.token_sha256 == *hash) {
-                return Err(format!("user '{}': another user has the same token", user.name));
+                return Err(ConfigError::DuplicateToken { user: user.name.clone() });
             }
         }
         Ok(config)
@@ -182,7 +198,9 @@ impl InterbankConfig {
             (None, None) => return Ok(None),
             (Some(file), None) => Keys::from_file(file),
             (None, Some(command)) => Keys::from_command(command),
-            (Some(_), Some(_)) => Err("give either key or key_command".to_owned()),
+            (Some(_), Some(_)) => {
+                return Err(InterbankError::invalid("key", "give either key or key_command"));
+            }
         };
         keys.map(Some).map_err(|cause| InterbankError::invalid("key", cause))
     }

@@ -156,16 +156,27 @@ impl HttpClient {
         &self,
         request: Request<Full<Bytes>>,
         timeout: Duration,
-    ) -> Result<(u16, Bytes), String> {
+    ) -> Result<(u16, Bytes), HttpError> {
         let exchange = async {
-            let response = self.0.request(request).await.map_err(|error| format_error_chain(&error))?;
+            let response = self.0.request(request).await.map_err(HttpError::Request)?;
             let status = response.status().as_u16();
             let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
-            Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
+            Ok((status, body.map_err(HttpError::Body)?.to_bytes()))
         };
         let result = tokio::time::timeout(timeout, exchange).await;
-        result.unwrap_or_else(|_elapsed| Err(format!("no response within {} s", timeout.as_secs())))
+        result.map_err(|_elapsed| HttpError::Timeout(timeout))?
     }
+}
+
+/// A request that got no complete response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum HttpError {
+    #[error("{}", format_error_chain(.0))]
+    Request(hyper_util::client::legacy::Error),
+    #[error(transparent)]
+    Body(Box<dyn Error + Send + Sync>),
+    #[error("no response within {} s", .0.as_secs())]
+    Timeout(Duration),
 }
 
 /// Formats an error with its sources, which usually hold the cause.

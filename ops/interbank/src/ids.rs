@@ -131,11 +131,16 @@ impl From<PaymentId> for String {
     }
 }
 
+/// A text that is not a [`PaymentId`].
+#[derive(Debug, thiserror::Error)]
+#[error("a payment id has 32 hexadecimal digits")]
+pub(crate) struct PaymentIdError;
+
 impl TryFrom<String> for PaymentId {
-    type Error = &'static str;
+    type Error = PaymentIdError;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
-        Self::parse(&text).ok_or("a payment id has 32 hexadecimal digits")
+        Self::parse(&text).ok_or(PaymentIdError)
     }
 }
 

@@ -5,11 +5,13 @@
 //! guideline, and no profile has been certified by a scheme.
 
 mod calendar;
+mod error;
 mod file;
 mod profile;
 mod timing;
 
 pub use calendar::SchemeCalendar;
+pub use error::ScheduleError;
 pub use file::ProfileError;
 pub use profile::{
     AccountFormat, AgentFormat, Profile, RejectionFormat, Screening, SettlementOutcome, Statuses,

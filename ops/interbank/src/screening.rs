@@ -22,7 +22,7 @@ mod routes;
 mod tests;
 
 pub use crate::cards::{ApiError, ApiRequest};
-pub use routes::build_screening_request;
+pub use routes::{ScreeningRequestError, build_screening_request};
 
 use crate::cipher::StateCipher;
 use crate::record_log::account_customer_number;
@@ -126,9 +126,20 @@ struct CompletedRescreening {
     alerts: usize,
 }
 
+/// The reason why payments cannot be screened.
+#[derive(Debug, thiserror::Error)]
+enum ListsError {
+    #[error(transparent)]
+    Load(Arc<ApiError>),
+    #[error("the required list {name} is not registered")]
+    Missing { name: String },
+    #[error("the list {name} was registered more than {days} days ago")]
+    Expired { name: String, days: u16 },
+}
+
 struct ScreeningState {
     /// The lists in force, or the reason why there are none.
-    lists: Result<Arc<LoadedLists>, String>,
+    lists: Result<Arc<LoadedLists>, Arc<ApiError>>,
     rescreening: Option<CompletedRescreening>,
     is_rescreening_requested: bool,
     rescreening_error: Option<String>,
@@ -185,7 +196,7 @@ impl ScreeningService {
     ) -> Result<Self, ApiError> {
         let registry = ListRegistry::open(directory.join("lists"))?;
         let cases = Mutex::new(CaseStore::open(directory.join("cases"), cipher)?);
-        let lists = registry.load(&bank).map(Arc::new).map_err(|error| error.to_string());
+        let lists = registry.load(&bank).map(Arc::new).map_err(Arc::new);
         let state = ScreeningState {
             lists,
             rescreening: None,
@@ -203,18 +214,18 @@ impl ScreeningService {
     }
 
     /// Returns the lists in force, or the reason why payments cannot be screened.
-    fn valid_lists(&self, state: &ScreeningState, now: Timestamp) -> Result<Arc<LoadedLists>, String> {
-        let lists = state.lists.clone()?;
+    fn valid_lists(&self, state: &ScreeningState, now: Timestamp) -> Result<Arc<LoadedLists>, ListsError> {
+        let lists = state.lists.clone().map_err(ListsError::Load)?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
-            return Err(format!("the required list {name} is not registered"));
+            return Err(ListsError::Missing { name: name.clone() });
         }
         if let Some(days) = self.config.list_age_days_max {
             let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
             if let Some((name, _)) =
                 registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
             {
-                return Err(format!("the list {name} was registered more than {days} days ago"));
+                return Err(ListsError::Expired { name: name.clone(), days });
             }
         }
         Ok(lists)
@@ -274,7 +285,7 @@ impl ScreeningService {
     }
 
     fn reload_lists(&self, registry: &ListRegistry) {
-        let lists = registry.load(&self.bank).map(Arc::new).map_err(|error| error.to_string());
+        let lists = registry.load(&self.bank).map(Arc::new).map_err(Arc::new);
         let mut state = lock_ignoring_poison(&self.state);
         state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_SECONDS };
         state.lists = lists;
@@ -323,7 +334,7 @@ impl ScreeningService {
             cases.all().filter(|case| matches!(cases.case_status(case), "open" | "proposed")).count();
         drop(cases);
         let (state, now) = (lock_ignoring_poison(&self.state), Timestamp::now());
-        let problem = self.valid_lists(&state, now).err();
+        let problem = self.valid_lists(&state, now).err().map(|error| error.to_string());
         let last = state.rescreening.as_ref();
         json!({
             "valid": problem.is_none(),

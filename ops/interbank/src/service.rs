@@ -28,13 +28,13 @@ fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
     let token =
         config.token.as_deref().map_or_else(Token::from_environment, |file| Token::in_file(file).map(Some));
     let token = token.map_err(|error| InterbankError::invalid("token", error))?;
-    let security = config.certificates.as_deref().map(|directory| match &token {
-        Some(_) => ClientSecurity::for_token(directory, fen_net::NODES_NAME),
-        None => ClientSecurity::in_folder(directory, fen_net::NODES_NAME),
-    });
+    let security = config
+        .certificates
+        .as_deref()
+        .map(|directory| ClientSecurity::load(directory, fen_net::NODES_NAME, token.is_some()));
     let security = security.transpose().map_err(|error| InterbankError::invalid("certificates", error))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
-    Client::bearing(token, &config.cluster, options)
+    Client::with_token(token, &config.cluster, options)
         .map_err(|error| InterbankError::invalid("cluster", error))
 }
 

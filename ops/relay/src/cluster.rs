@@ -18,10 +18,10 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
         }
         None => Token::from_environment().map_err(RelayError::usage)?,
     };
-    let security = config.certificates.as_deref().map(|dir| match &token {
-        Some(_) => ClientSecurity::for_token(dir, fen_net::NODES_NAME),
-        None => ClientSecurity::from_directory(dir, fen_net::NODES_NAME),
-    });
+    let security = config
+        .certificates
+        .as_deref()
+        .map(|dir| ClientSecurity::load(dir, fen_net::NODES_NAME, token.is_some()));
     let security =
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security };

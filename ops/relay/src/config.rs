@@ -1,8 +1,11 @@
 //! The relay's configuration, as described in `docs/events.md`. Unknown keys are rejected, and paths are
 //! relative to the directory of the configuration file.
 
+mod error;
+
 use crate::error::RelayError;
 use crate::signature::SigningKeys;
+use error::{ConfigError, SettingError};
 use fen_book::home::{Home, home};
 use fen_json::parse_id;
 use fen_ledger::AccountId;
@@ -160,12 +163,11 @@ fn redact_toml_message(message: &str) -> String {
     }
 }
 
-/// Describes a TOML error without the source line or the value, either of which may be a password.
-fn describe_toml_error(text: &str, error: &toml::de::Error) -> String {
-    let message = redact_toml_message(error.message());
+/// Converts a TOML error without the source line or the value, either of which may be a password.
+fn redact_toml_error(text: &str, error: &toml::de::Error) -> ConfigError {
     let before = error.span().and_then(|span| text.get(..span.start));
-    let line = before.map(|before| format!("line {}: ", before.matches('\n').count() + 1));
-    format!("{}{message}", line.unwrap_or_default())
+    let line = before.map(|before| before.matches('\n').count() + 1);
+    ConfigError::Toml { line, redacted: redact_toml_message(error.message()) }
 }
 
 impl RelayConfig {
@@ -177,19 +179,19 @@ impl RelayConfig {
         Self::parse(&text, dir).map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))
     }
 
-    fn parse(text: &str, dir: &Path) -> Result<Self, String> {
-        let mut config: Self = toml::from_str(text).map_err(|error| describe_toml_error(text, &error))?;
+    fn parse(text: &str, dir: &Path) -> Result<Self, ConfigError> {
+        let mut config: Self = toml::from_str(text).map_err(|error| redact_toml_error(text, &error))?;
         // Errors name the file that cannot be read, so a secret in place of a path would be printed.
         let starts_with = |path: &Path, prefix: &str| path.to_string_lossy().starts_with(prefix);
         if config.token.as_deref().is_some_and(|token| starts_with(token, "eyJ")) {
-            return Err("token: specify the file that contains the token, not the token".to_owned());
+            return Err(ConfigError::InlineToken);
         }
         if config
             .webhook
             .iter()
             .any(|webhook| starts_with(&webhook.secret, "whsec_") && !dir.join(&webhook.secret).exists())
         {
-            return Err("secret: specify the file that contains the key, not the key".to_owned());
+            return Err(ConfigError::InlineKey);
         }
         let mut resolve = |path: &mut PathBuf| *path = dir.join(&*path);
         config.certificates.iter_mut().chain(&mut config.token).for_each(&mut resolve);
@@ -202,34 +204,31 @@ impl RelayConfig {
         Ok(config)
     }
 
-    fn validate(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), ConfigError> {
         if self.cluster.is_empty() {
-            return Err("cluster: specify the client address of at least one node".to_owned());
+            return Err(ConfigError::NoNodes);
         }
         if self.webhook.is_empty() && self.kafka.is_none() {
-            return Err("no targets are configured: add a [[webhook]] or [kafka] section".to_owned());
+            return Err(ConfigError::NoTargets);
         }
         if self.kafka.is_some() && !cfg!(feature = "kafka") {
-            return Err(
-                "kafka: this fen-relay was built without Apache Kafka: install librdkafka-dev, then \
-                        `cargo build --release -p fen-relay --features kafka`"
-                    .to_owned(),
-            );
+            return Err(ConfigError::KafkaUnsupported);
         }
         let mut names = BTreeSet::new();
         for webhook in &self.webhook {
-            webhook.check().map_err(|error| format!("webhook '{}': {error}", webhook.name))?;
+            webhook.check().map_err(|source| ConfigError::Webhook { name: webhook.name.clone(), source })?;
             if !names.insert(&webhook.name) {
-                return Err(format!("webhook '{}': duplicate name", webhook.name));
+                return Err(ConfigError::DuplicateWebhook { name: webhook.name.clone() });
             }
         }
         if let Some(kafka) = &self.kafka {
-            kafka.check().map_err(|error| format!("kafka: {error}"))?;
+            kafka.check().map_err(ConfigError::Kafka)?;
         }
         for mark in &self.mark {
-            mark.parse_threshold().map_err(|error| format!("mark '{}': {error}", mark.name))?;
+            mark.parse_threshold()
+                .map_err(|source| ConfigError::Threshold { name: mark.name.clone(), source })?;
             if !names.insert(&mark.name) {
-                return Err(format!("mark '{}': the name is already in use", mark.name));
+                return Err(ConfigError::DuplicateThreshold { name: mark.name.clone() });
             }
         }
         Ok(())
@@ -237,61 +236,61 @@ impl RelayConfig {
 }
 
 impl WebhookConfig {
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), SettingError> {
         if !is_valid_name(&self.name) {
-            return Err("name: use up to 64 letters, digits, - and _".to_owned());
+            return Err(SettingError::Name);
         }
-        let url: Uri = self.url.parse().map_err(|error| format!("url: {error}"))?;
+        let url: Uri = self.url.parse()?;
         let host = url.host().unwrap_or_default();
         let is_loopback = ["localhost", "127.0.0.1", "[::1]"].contains(&host);
         match url.scheme_str() {
             Some("https") => {}
             Some("http") if is_loopback => {}
-            Some("http") => return Err("url: https is required for hosts other than localhost".to_owned()),
-            _ => return Err("url: expected a URL such as https://shop.example/fen".to_owned()),
+            Some("http") => return Err(SettingError::PlaintextUrl),
+            _ => return Err(SettingError::UrlScheme),
         }
         if !(1..=PARALLEL_MAX).contains(&self.parallel) {
-            return Err(format!("parallel: must be from 1 to {PARALLEL_MAX}"));
+            return Err(SettingError::Parallel { max: PARALLEL_MAX });
         }
         if !(1..=TRIES_MAX).contains(&self.tries) {
-            return Err(format!("tries: must be from 1 to {TRIES_MAX}"));
+            return Err(SettingError::Tries { max: TRIES_MAX });
         }
         if self.pause_seconds_max == 0 || self.answer_seconds_max == 0 {
-            return Err("pause_seconds_max and answer_seconds_max: must be at least 1".to_owned());
+            return Err(SettingError::ZeroDuration);
         }
-        SigningKeys::read(&self.secret).map_err(|error| format!("secret: {error}"))?;
+        SigningKeys::read(&self.secret)?;
         self.events.check()
     }
 }
 
 impl KafkaConfig {
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), SettingError> {
         if self.brokers.is_empty() {
-            return Err("brokers: specify at least one, as host:port".to_owned());
+            return Err(SettingError::NoBrokers);
         }
         if self.topic == self.positions {
-            return Err("positions: must differ from the events topic".to_owned());
+            return Err(SettingError::SharedTopic);
         }
         let reserved = ["bootstrap.servers", "transactional.id", "isolation.level", "enable.idempotence"];
         if let Some(setting) = reserved.into_iter().find(|name| self.client.contains_key(*name)) {
-            return Err(format!("client: {setting} is set by the relay and cannot be overridden"));
+            return Err(SettingError::ReservedClientSetting { setting });
         }
         self.events.check()
     }
 }
 
 impl EventFilter {
-    fn check(&self) -> Result<(), String> {
-        for (field, text) in self
+    fn check(&self) -> Result<(), SettingError> {
+        for (key, text) in self
             .accounts
             .iter()
-            .map(|id| ("accounts", id))
-            .chain(self.product.iter().map(|id| ("product", id)))
+            .map(|id| ("events.accounts", id))
+            .chain(self.product.iter().map(|id| ("events.product", id)))
         {
-            parse_id(text).map_err(|error| format!("events.{field}: {error}"))?;
+            parse_id(text).map_err(|source| SettingError::Id { key, source })?;
         }
         if let Some(other) = self.types.iter().find(|kind| !kind.starts_with("fen.") && *kind != "*") {
-            return Err(format!("events.types: '{other}' is invalid: types begin with 'fen.'"));
+            return Err(SettingError::EventType { pattern: other.clone() });
         }
         Ok(())
     }
@@ -325,28 +324,23 @@ impl BalanceThreshold {
 
 impl ThresholdConfig {
     /// Validates and parses the threshold.
-    pub(crate) fn parse_threshold(&self) -> Result<BalanceThreshold, String> {
+    pub(crate) fn parse_threshold(&self) -> Result<BalanceThreshold, SettingError> {
         if !is_valid_name(&self.name) {
-            return Err("name: use up to 64 letters, digits, - and _".to_owned());
+            return Err(SettingError::Name);
         }
-        let account = parse_id(&self.account).map_err(|error| format!("account: {error}"))?;
+        let account =
+            parse_id(&self.account).map_err(|source| SettingError::Id { key: "account", source })?;
         if !matches!(home(AccountId::new(account)), Home::Slot(_)) {
-            return Err(
-                "account: internal product accounts are split across all shards and cannot have a mark"
-                    .to_owned(),
-            );
+            return Err(SettingError::InternalAccount);
         }
-        let currency = Currency::from_code(&self.currency).ok_or_else(|| {
-            format!("currency: '{}' is not a currency code; use one such as CNY", self.currency)
-        })?;
+        let currency = Currency::from_code(&self.currency)
+            .ok_or_else(|| SettingError::Currency { code: self.currency.clone() })?;
         let (amount, is_above) = match (&self.above, &self.below) {
             (Some(amount), None) => (amount, true),
             (None, Some(amount)) => (amount, false),
-            _ => return Err("specify either above or below, with an amount such as \"100.00\"".to_owned()),
+            _ => return Err(SettingError::ThresholdSide),
         };
-        let minor = AmountFormat::with_decimals(currency.decimals())
-            .read(amount)
-            .map_err(|error| error.to_string())?;
+        let minor = AmountFormat::with_decimals(currency.decimals()).read(amount)?;
         Ok(BalanceThreshold { account, ledger: currency.number(), minor, is_above })
     }
 }
@@ -358,7 +352,7 @@ mod tests {
     const EXAMPLE_CONFIG: &str = include_str!("../../examples/relay.toml");
 
     /// Parses the modified example configuration in a temporary directory that contains its key file.
-    fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, String> {
+    fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, ConfigError> {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n").unwrap();
         let text = EXAMPLE_CONFIG.to_owned();
@@ -389,8 +383,16 @@ mod tests {
             "[[webhook]]\nname = 'a'\nurl = 'https://a.example'\nsecret = 'whsec_31415926'".to_owned(),
         ] {
             let error = parse(|_| format!("cluster = ['a:1']\nstate = 's'\n{mistake}")).unwrap_err();
-            assert!(error.starts_with("line ") || error.contains("specify the file"), "{error}");
-            assert!(!error.contains("31415926"), "{error}");
+            assert!(
+                matches!(
+                    error,
+                    ConfigError::Toml { line: Some(_), .. }
+                        | ConfigError::InlineToken
+                        | ConfigError::InlineKey
+                ),
+                "{error}"
+            );
+            assert!(!format!("{error} {error:?}").contains("31415926"), "{error}");
         }
     }
 
@@ -403,7 +405,7 @@ mod tests {
             ("source_per_shard = 'yes'", "line 1: expected a boolean"),
             ("[[webhook]]\ntries = -1", "line 2: expected u32"),
         ] {
-            let error = parse(|_| text.to_owned()).unwrap_err();
+            let error = parse(|_| text.to_owned()).unwrap_err().to_string();
             assert!(error.contains(expected), "{text}: {error}");
         }
     }
@@ -422,7 +424,7 @@ mod tests {
             ("currency = \"CNY\"", "currency = \"yuan\"", "'yuan' is not a currency code"),
         ] {
             assert!(EXAMPLE_CONFIG.contains(valid), "{valid}");
-            let rejection = parse(|text| text.replacen(valid, invalid, 1)).unwrap_err();
+            let rejection = parse(|text| text.replacen(valid, invalid, 1)).unwrap_err().to_string();
             assert!(rejection.contains(expected_message), "{invalid}: {rejection}");
         }
     }

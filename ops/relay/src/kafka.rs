@@ -6,12 +6,14 @@
 //!
 //! Limits: consumers must read the events with `isolation.level=read_committed`.
 
+mod error;
 mod positions;
 
 use crate::config::KafkaConfig;
 use crate::event::RelayEvent;
 use crate::feed::{self, EventPage, EventReader};
 use crate::status::TargetStatus;
+use error::{DeliveryError, RedactedKafkaError};
 use positions::{PositionRecord, PositionTopic};
 use rdkafka::ClientContext;
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext as _, RDKafkaLogLevel};
@@ -97,17 +99,6 @@ impl EventBatch {
     }
 }
 
-fn error_message(error: &KafkaError) -> String {
-    if let KafkaError::Transaction(error) = error {
-        format!("{} ({})", error.string(), error.name())
-    } else if let KafkaError::ClientConfig(_, _, name, _) = error {
-        // The library's message includes the value, which may be a password.
-        format!("client: the setting '{name}' is unknown, is not supported or has an invalid value")
-    } else {
-        error.to_string()
-    }
-}
-
 impl KafkaTarget {
     fn is_stopped(&self) -> bool {
         *self.stopped.borrow()
@@ -115,8 +106,8 @@ impl KafkaTarget {
 
     fn run(&self) {
         while !self.is_stopped() {
-            if let Err(problem) = self.run_producer() {
-                self.reader.status.record_failure(problem);
+            if let Err(error) = self.run_producer() {
+                self.reader.status.record_failure(error.to_string());
                 std::thread::sleep(RETRY_DELAY);
             }
         }
@@ -132,7 +123,7 @@ impl KafkaTarget {
     }
 
     /// Runs one producer until the relay stops or an error occurs.
-    fn run_producer(&self) -> Result<(), String> {
+    fn run_producer(&self) -> Result<(), DeliveryError> {
         let positions = PositionTopic::open(&self.client_config(), &self.config.positions)?;
         let partitions = positions.partition_count(&self.config.topic)?;
         if !self.wait_until_active(&positions)? {
@@ -142,9 +133,8 @@ impl KafkaTarget {
         // All relays that share this positions topic use the same id, so Kafka fences all but the newest.
         client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions));
         let log = KafkaLog(self.reader.status.clone());
-        let producer = KafkaProducer::from_config_and_context(&client_config, log)
-            .map_err(|error| error_message(&error))?;
-        producer.init_transactions(REQUEST_TIMEOUT).map_err(|error| error_message(&error))?;
+        let producer = KafkaProducer::from_config_and_context(&client_config, log)?;
+        producer.init_transactions(REQUEST_TIMEOUT)?;
         let position = match positions.read_last_committed()? {
             Some(last) => last.position,
             None => self.start_position(&positions, partitions)?,
@@ -160,10 +150,10 @@ impl KafkaTarget {
     }
 
     /// Waits while another relay is delivering. Returns `false` if this relay is stopped first.
-    fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, String> {
+    fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, DeliveryError> {
         let is_free = || {
             let last = positions.read_last_committed()?;
-            Ok::<bool, String>(last.is_none_or(|last| last.relay == self.instance || last.has_left))
+            Ok::<bool, DeliveryError>(last.is_none_or(|last| last.relay == self.instance || last.has_left))
         };
         let (mut end_offset, mut advanced_at) = (positions.high_watermark()?, Instant::now());
         if is_free()? {
@@ -189,18 +179,17 @@ impl KafkaTarget {
     }
 
     /// Resolves the position to start from on the first run.
-    fn start_position(&self, positions: &PositionTopic, partitions: i32) -> Result<String, String> {
+    fn start_position(&self, positions: &PositionTopic, partitions: i32) -> Result<String, DeliveryError> {
         let topic = &self.config.topic;
         if self.config.from.is_none() && !positions.is_empty(topic, partitions)? {
-            return Err(format!(
-                "topic '{topic}' has events, but '{}' has no position: set `from` to the position to \
-                 resume at, to avoid duplicates",
-                self.config.positions
-            ));
+            return Err(DeliveryError::MissingPosition {
+                topic: topic.clone(),
+                positions: self.config.positions.clone(),
+            });
         }
         let from = self.config.from.as_deref().unwrap_or("beginning");
         let start_position = feed::start_position(&self.reader.client, &self.config.events, from);
-        self.runtime.block_on(start_position).map_err(|error| error.to_string())
+        Ok(self.runtime.block_on(start_position)?)
     }
 
     fn deliver_batches(
@@ -209,7 +198,7 @@ impl KafkaTarget {
         partitions: i32,
         mut position: String,
         pages: &mut mpsc::Receiver<EventPage>,
-    ) -> Result<(), String> {
+    ) -> Result<(), DeliveryError> {
         let mut written_at: Option<Instant> = None;
         while let Some(batch) = self.collect_batch(position.clone(), pages) {
             position.clone_from(&batch.position);
@@ -253,7 +242,7 @@ impl KafkaTarget {
         partitions: i32,
         batch: &EventBatch,
         is_final: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), DeliveryError> {
         loop {
             let error = match self.write(producer, partitions, batch, is_final) {
                 Ok(()) => return Ok(()),
@@ -262,11 +251,10 @@ impl KafkaTarget {
             let requires_abort =
                 matches!(&error, KafkaError::Transaction(error) if error.txn_requires_abort());
             if !requires_abort || self.is_stopped() {
-                return Err(error_message(&error));
+                return Err(error.into());
             }
-            self.reader.status.record_failure(error_message(&error));
-            self.with_retry(|| producer.abort_transaction(REQUEST_TIMEOUT))
-                .map_err(|error| error_message(&error))?;
+            self.reader.status.record_failure(RedactedKafkaError::from(error).to_string());
+            self.with_retry(|| producer.abort_transaction(REQUEST_TIMEOUT))?;
         }
     }
 
@@ -322,7 +310,7 @@ impl KafkaTarget {
         loop {
             match call() {
                 Err(KafkaError::Transaction(error)) if error.is_retriable() && !self.is_stopped() => {
-                    self.reader.status.record_failure(error_message(&KafkaError::Transaction(error)));
+                    self.reader.status.record_failure(RedactedKafkaError::Transaction(error).to_string());
                 }
                 result => return result,
             }

@@ -33,7 +33,7 @@ from monitoring import RULES
 from runbook import Page
 
 FIRES_SECONDS, ENDS_SECONDS = 300.0, 300.0
-PLANTED = 0xFA11
+FAILING_ID = 0xFA11
 # The maximum number of payments in a batch.
 BATCH = 8_189
 
@@ -95,10 +95,10 @@ def two_of_three_are_down(bank: Bank, page: Page) -> Iterator[None]:
 def one_replica_fails(bank: Bank, page: Page) -> Iterator[None]:
     """Faulty memory: one node fails on a payment that the others apply."""
     broken = bank.machines[3]
-    broken.fault = {"FEN_PLANTED": str(PLANTED)}
+    broken.fault = {"FEN_FAILING_IDS": str(FAILING_ID)}
     broken.order("systemctl restart fen")
     until("it is back", bank.is_healthy)
-    bank.customer.pay_as(PLANTED)
+    bank.customer.pay_as(FAILING_ID)
     yield
     page.do("fen cluster status", says="failed an assertion")
     broken.fault = {}
@@ -109,10 +109,10 @@ def one_replica_fails(bank: Bank, page: Page) -> Iterator[None]:
 def all_replicas_fail(bank: Bank, page: Page) -> Iterator[None]:
     """A bug in Fen: a payment violates an invariant."""
     for machine in bank.machines.values():
-        machine.fault = {"FEN_PLANTED": str(PLANTED + 1)}
+        machine.fault = {"FEN_FAILING_IDS": str(FAILING_ID + 1)}
         machine.order("systemctl restart fen")
         until("it is back", bank.is_healthy)
-    reason = bank.customer.pay_as(PLANTED + 1)
+    reason = bank.customer.pay_as(FAILING_ID + 1)
     if "fails an assertion" not in reason:
         raise CheckFailed(f"the sender of the failing payment received: {reason}")
     yield

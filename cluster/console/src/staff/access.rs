@@ -183,8 +183,8 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
         who => format!("person/{who}"),
     };
     let about = match show::read(&text("about")) {
-        Ok(number) => number.to_string(),
-        Err(_) => text("about"),
+        Some(number) => number.to_string(),
+        None => text("about"),
     };
     // One extra line reveals whether there are more.
     let limit = LINES_MAX + 1;

@@ -341,9 +341,9 @@ impl AgreementRequest {
 
     /// Parses an id field. Returns `None` if it is empty.
     fn id(&self, field: &str) -> Result<Option<u128>, FormError> {
-        let error = |_| FormError::for_field(field, MessageCatalog::current().staff.invalid_id);
+        let error = || FormError::for_field(field, MessageCatalog::current().staff.invalid_id);
         let text = self.field_text(field);
-        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).map_err(error) }
+        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).ok_or_else(error) }
     }
 
     fn parse_optional_amount(&self, field: &str, ledger: u32) -> Result<Option<Amount>, FormError> {
@@ -409,7 +409,7 @@ impl AgreementRequest {
     fn parse_spending_rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
         let strings = &MessageCatalog::current().staff;
         let payee = |text: &str| show::read(text).map(AccountId::new);
-        let payees: Result<Vec<AccountId>, _> = self.split_field_values("payees").map(payee).collect();
+        let payees: Option<Vec<AccountId>> = self.split_field_values("payees").map(payee).collect();
         let codes = self
             .split_field_values("payee_codes")
             .map(|code| Self::parse_integer("payee_codes", code).map(Code::new));
@@ -420,7 +420,7 @@ impl AgreementRequest {
             Some(Self::parse_integer::<u32>("payments_max", maximum)?)
         };
         Ok(SpendingRule {
-            payees: payees.map_err(|_| FormError::for_field("payees", strings.invalid_id))?,
+            payees: payees.ok_or_else(|| FormError::for_field("payees", strings.invalid_id))?,
             payee_codes: codes.collect::<Result<_, _>>()?,
             payment_max: self.parse_optional_amount("payment_max", ledger)?,
             day_max: self.parse_optional_amount("day_max", ledger)?,
@@ -474,8 +474,8 @@ pub(super) fn open_deposit(
     account: u128,
     product: &str,
 ) -> Result<(), ActionError> {
-    let product_id =
-        fen_json::parse_id(product).map_err(|reason| FormError::for_field("product_id", reason))?;
+    let product_id = fen_json::parse_id(product)
+        .map_err(|reason| FormError::for_field("product_id", reason.to_string()))?;
     let action = AgreementAction::OpenDeposit { product_id, renews: false };
     check_outcome(order::change_agreement(connection, account, initial_date(connection)?, action)?)?;
     Ok(())

@@ -102,7 +102,7 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
 /// Parses an id field, such as an account or a loan.
 pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
     show::read(posted.field_text(field))
-        .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
+        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
 }
 
 /// Parses a positive amount as entered by a user into minor units.

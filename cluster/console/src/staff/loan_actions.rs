@@ -338,8 +338,8 @@ impl LoanActionRequest {
     /// Returns the paying account, or `None` to use the loan's own account.
     fn parse_payer_account(&self) -> Result<Option<u128>, FormError> {
         let text = self.field_text("from");
-        let error = |_| FormError::for_field("from", MessageCatalog::current().staff.invalid_id);
-        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).map_err(error) }
+        let error = || FormError::for_field("from", MessageCatalog::current().staff.invalid_id);
+        if text.is_empty() { Ok(None) } else { show::read(text).map(Some).ok_or_else(error) }
     }
 
     fn parse_repayment(&self, ledger: u32) -> Result<Repayment, FormError> {
@@ -373,7 +373,7 @@ impl LoanActionRequest {
             },
             LoanForm::Sell => {
                 let owner = show::read(self.field_text("owner"))
-                    .map_err(|_| FormError::for_field("owner", strings.invalid_id))?;
+                    .ok_or_else(|| FormError::for_field("owner", strings.invalid_id))?;
                 match self.field_text("price") {
                     "" => LoanAction::Sell { owner },
                     _ => LoanAction::SellAt { owner, price: self.amount_or_zero("price", ledger)? },

@@ -50,7 +50,7 @@ fn search_by_id(
     if may_see_files {
         found.files = connection.batches(Some(text.to_owned()))?;
     }
-    let Ok(number) = show::read(text) else { return Ok(found) };
+    let Some(number) = show::read(text) else { return Ok(found) };
     if number == 0 {
         return Ok(found);
     }

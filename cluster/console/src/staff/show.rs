@@ -74,16 +74,16 @@ pub(super) fn name(account: u128) -> String {
 }
 
 /// Parses an id, including the form that [`name`] writes.
-pub(super) fn read(text: &str) -> Result<u128, String> {
+pub(super) fn read(text: &str) -> Option<u128> {
     let bank = text.split_once('/').filter(|(name, _)| *name == BANK_HOLDER_NAME);
     if let Some(suffix) = bank.and_then(|(_, suffix)| suffix.parse::<u64>().ok()) {
-        return Ok(u128::from(u64::MAX) << 64 | u128::from(suffix));
+        return Some(u128::from(u64::MAX) << 64 | u128::from(suffix));
     }
     let parts =
         text.split_once('/').map(|(customer, suffix)| (customer.parse::<u64>(), suffix.parse::<u64>()));
     match parts {
-        Some((Ok(customer), Ok(suffix))) => Ok(u128::from(customer) << 64 | u128::from(suffix)),
-        Some((Ok(_) | Err(_), Ok(_) | Err(_))) | None => parse_id(text),
+        Some((Ok(customer), Ok(suffix))) => Some(u128::from(customer) << 64 | u128::from(suffix)),
+        Some((Ok(_) | Err(_), Ok(_) | Err(_))) | None => parse_id(text).ok(),
     }
 }
 
@@ -122,7 +122,7 @@ pub(super) fn message_with_customer_names(message: &str) -> Markup {
     let customer_at = |index: usize| {
         let before = index.checked_sub(1).map(|before| tokens[before]);
         let number =
-            read(tokens[index].trim_end_matches([',', ';', ':', '.'])).map(customer::customer_number).ok();
+            read(tokens[index].trim_end_matches([',', ';', ':', '.'])).map(customer::customer_number);
         number.filter(|number| matches!(before, Some("account" | "customer")) && *number != u64::MAX)
     };
     html! {
@@ -356,10 +356,10 @@ mod tests {
     #[test]
     fn short_account_names_round_trip() {
         let account = 1_003_u128 << 64 | 1;
-        assert_eq!((name(account), read("1003/1")), ("1003/1".to_owned(), Ok(account)));
-        assert_eq!((name(1_003), read("1003")), ("1003".to_owned(), Ok(1_003)));
+        assert_eq!((name(account), read("1003/1")), ("1003/1".to_owned(), Some(account)));
+        assert_eq!((name(1_003), read("1003")), ("1003".to_owned(), Some(1_003)));
         let cash = u128::from(u64::MAX) << 64 | 1;
-        assert_eq!((name(cash), read("bank/1")), ("bank/1".to_owned(), Ok(cash)));
-        assert!(read("1003/x").is_err());
+        assert_eq!((name(cash), read("bank/1")), ("bank/1".to_owned(), Some(cash)));
+        assert!(read("1003/x").is_none());
     }
 }

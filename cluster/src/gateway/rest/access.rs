@@ -125,11 +125,11 @@ pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse
 }
 
 fn parse_principal(json: &Json, path: &FieldPath) -> Result<Principal, FieldError> {
-    parse_string(json, path)?.parse::<Principal>().map_err(|reason| path.field_error(reason))
+    parse_string(json, path)?.parse::<Principal>().map_err(|error| path.field_error(error.to_string()))
 }
 
 fn parse_role(json: &Json, path: &FieldPath) -> Result<Role, FieldError> {
-    parse_string(json, path)?.parse::<Role>().map_err(|reason| path.field_error(reason))
+    parse_string(json, path)?.parse::<Role>().map_err(|error| path.field_error(error.to_string()))
 }
 
 fn parse_ledger_codes(json: &Json, path: &FieldPath) -> Result<BTreeSet<u32>, FieldError> {

@@ -108,7 +108,7 @@ fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldErr
         text: fields.parse_required("text", personal_text)?,
     };
     match note.validation_error() {
-        Some((field, reason)) => Err(fields.path_of(field).field_error(reason)),
+        Some(error) => Err(fields.path_of(error.field()).field_error(error.to_string())),
         None => Ok(CustomerDetails::default().with_contact_note(&note)),
     }
 }

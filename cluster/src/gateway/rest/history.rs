@@ -22,17 +22,17 @@ use fen_ledger::search::Bounds;
 use fen_ledger::{AccountSearch, Direction, FoundTransfers, Split, TransferSearch, TurnoverQuery};
 use fen_terms::Day;
 use futures_util::stream;
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::time::Duration;
 
 /// Timeout for one export page, which may have to locate its start position in all of history.
 const EXPORT_PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ReportQuery<'_> {
-    fn parse_range<T: Copy + PartialOrd>(
+    fn parse_range<T: Copy + PartialOrd, E: Display>(
         &self,
         name: &str,
-        parse: impl Fn(&str) -> Result<Bounds<T>, String>,
+        parse: impl Fn(&str) -> Result<Bounds<T>, E>,
     ) -> Result<Bounds<T>, ExecuteError> {
         let range =
             self.parameter_text(name).map(|text| parse(text).map_err(|reason| invalid_field(name, reason)));
@@ -127,7 +127,7 @@ pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpo
     Box::pin(async move {
         let request = transfer_search(query)?;
         let page = gateway.search_transfers(request, call).await?;
-        let transfers: Result<_, String> = page.transfers.iter().map(records::transfer).collect();
+        let transfers: Result<_, _> = page.transfers.iter().map(records::transfer).collect();
         let errors = page.faults.iter().map(|error| error.as_str().into()).collect();
         let found = FoundTransfers { transfers: transfers.map_err(malformed_reply)?, faults: errors };
         Ok(Some(report::format_transfer_page(&found, next_cursor(&page.next))))
@@ -139,7 +139,7 @@ pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpoi
     Box::pin(async move {
         let request = account_search(query)?;
         let page = gateway.search_accounts(request, call).await?;
-        let found: Result<Vec<_>, String> = page.accounts.iter().map(records::account).collect();
+        let found: Result<Vec<_>, _> = page.accounts.iter().map(records::account).collect();
         Ok(Some(report::format_account_page(&found.map_err(malformed_reply)?, next_cursor(&page.next))))
     })
 }

@@ -21,6 +21,7 @@ use futures_util::stream;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json as value};
 use std::borrow::Cow;
+use std::fmt::Display;
 
 /// The default number of lines in a statement.
 const STATEMENT_LINES_DEFAULT: u32 = 100;
@@ -42,8 +43,8 @@ pub(super) fn split_query_string(query: &str) -> Vec<(&str, Cow<'_, str>)> {
         .collect()
 }
 
-pub(super) fn invalid_field(field: &str, reason: impl Into<String>) -> ExecuteError {
-    ExecuteError::Invalid(FieldError { field: field.to_owned(), reason: reason.into() })
+pub(super) fn invalid_field(field: &str, reason: impl Display) -> ExecuteError {
+    ExecuteError::Invalid(FieldError { field: field.to_owned(), reason: reason.to_string() })
 }
 
 impl<'a> ReportQuery<'a> {
@@ -119,8 +120,8 @@ pub(super) fn parse_id(text: &str) -> Result<u128, ExecuteError> {
     fen_json::id(&Json::Text(Cow::Borrowed(text)), &Place::Root.field("id")).map_err(ExecuteError::Invalid)
 }
 
-pub(super) fn malformed_reply(reason: impl Into<String>) -> ExecuteError {
-    ExecuteError::Serve(ServeError::Unavailable(reason.into()))
+pub(super) fn malformed_reply(reason: impl Display) -> ExecuteError {
+    ExecuteError::Serve(ServeError::Unavailable(reason.to_string()))
 }
 
 pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: &CallContext) -> Response {

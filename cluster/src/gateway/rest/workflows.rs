@@ -21,10 +21,11 @@ use fen_console::services::{
     DocumentFormat, DocumentSubject, Download, DuplicatePolicy, FileAction, Language, ReportFormat,
     ServiceError, UserWorkflows,
 };
-use fen_console::{Credential, Host};
+use fen_console::{AuthenticationError, Credential, Host};
 use fen_json::responses::Date;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use thiserror::Error;
 
 /// A request to a workflow.
 pub(super) struct WorkflowRequest<'a> {
@@ -82,7 +83,7 @@ fn workflow_route(
         let query = parts.uri.query().map(str::to_owned);
         let services = match services_for_caller(&parts) {
             Ok(services) => services,
-            Err(reason) => return error_response_for_status(StatusCode::FORBIDDEN, "", &reason),
+            Err(error) => return error_response_for_status(StatusCode::FORBIDDEN, "", &error.to_string()),
         };
         let task = tokio::task::spawn_blocking(move || {
             match ReportQuery::from_query_string(query.as_deref(), parameters) {
@@ -103,9 +104,18 @@ fn workflow_route(
     })
 }
 
+/// The reason why a caller cannot use the workflows.
+#[derive(Debug, Error)]
+enum WorkflowAccessError {
+    #[error("this connection does not serve workflows")]
+    NoHost,
+    #[error(transparent)]
+    Authentication(#[from] AuthenticationError),
+}
+
 /// Returns the services as the caller, who presented a token or a certificate.
-fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, String> {
-    let host = parts.extensions.get::<Arc<dyn Host>>().ok_or("this connection does not serve workflows")?;
+fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, WorkflowAccessError> {
+    let host = parts.extensions.get::<Arc<dyn Host>>().ok_or(WorkflowAccessError::NoHost)?;
     let authorization = parts.headers.get(header::AUTHORIZATION).filter(|_| host.accepts_tokens());
     let token = authorization.and_then(|value| value.to_str().ok()?.split_once(' '));
     let credential = token.map_or(Credential::Connection, |(_, token)| Credential::Token(token.trim()));

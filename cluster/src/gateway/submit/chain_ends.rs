@@ -56,7 +56,7 @@ impl Gateway {
         }
         let (events, parts) =
             batch_split::split_chain_ends_by_shard(&directory, chains.as_bytes(), &routes.found)
-                .map_err(ServeError::Rejected)?;
+                .map_err(ServeError::rejected)?;
         let transfers: Vec<Transfer> = cross_shard.values().copied().collect();
         let posts = batch_split::split_transfers_by_shard(
             &directory,
@@ -64,7 +64,7 @@ impl Gateway {
             &routes.found,
             &BTreeSet::new(),
         )
-        .map_err(ServeError::Rejected)?;
+        .map_err(ServeError::rejected)?;
         let responses = self.submit_parts(kind::END_CHAINS, parts, call).await?;
         let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
         if !transfers.is_empty() {

@@ -5,17 +5,20 @@
 //! or parsed, the previous ones stay in use.
 
 use crate::config::TokensConfig;
+use crate::error::BoxError;
 use axum::body::{Body, to_bytes};
 use axum::http::uri::Scheme;
 use axum::http::{Request, StatusCode, Uri, header};
 use fen_access::token::TokenValidator;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, InvalidDnsNameError, ServerName};
 use rustls::{ClientConfig, RootCertStore};
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
@@ -31,6 +34,41 @@ const REFRESH_INTERVAL_MIN: Duration = Duration::from_secs(2);
 const ISSUER_KEY_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of the key set.
 const KEYS_BYTES_MAX: usize = 1 << 20;
+
+/// The reason why the issuer's keys cannot be loaded.
+#[derive(Debug, Error)]
+pub(super) enum IssuerKeysError {
+    #[error("{path}: {source}")]
+    ReadFile { path: PathBuf, source: io::Error },
+    #[error("{path}: {source}")]
+    InvalidFile { path: PathBuf, source: BoxError },
+    #[error(transparent)]
+    InvalidKeys(fen_access::token::KeySetError),
+    #[error("the URL has no host")]
+    MissingHost,
+    #[error("https requires keys_authority: the PEM file of the CA that signed the issuer's certificate")]
+    MissingCa,
+    #[error("request timed out")]
+    Timeout,
+    #[error("the issuer returned {0}")]
+    Status(StatusCode),
+    #[error("the response is not valid UTF-8")]
+    NotUtf8,
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Pem(#[from] rustls::pki_types::pem::Error),
+    #[error(transparent)]
+    Tls(#[from] rustls::Error),
+    #[error(transparent)]
+    ServerName(#[from] InvalidDnsNameError),
+    #[error(transparent)]
+    Request(#[from] axum::http::Error),
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+    #[error(transparent)]
+    Body(#[from] axum::Error),
+}
 
 /// An issuer whose keys are refreshed for as long as a reference to it exists.
 pub(super) struct WatchedIssuer {
@@ -53,13 +91,16 @@ impl WatchedIssuer {
 }
 
 /// Creates the configured issuer.
-pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
+pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<WatchedIssuer, IssuerKeysError> {
     let issuer = Arc::new(TokenValidator::awaiting_keys(config.token_requirements()));
     if issuer_keys_url(&config.keys).is_none() {
         // Report an invalid file immediately.
-        let keys =
-            std::fs::read_to_string(&config.keys).map_err(|error| format!("{}: {error}", config.keys))?;
-        issuer.set_keys(&keys).map_err(|reason| format!("{}: {reason}", config.keys))?;
+        let keys = std::fs::read_to_string(&config.keys)
+            .map_err(|source| IssuerKeysError::ReadFile { path: config.keys.clone().into(), source })?;
+        issuer.set_keys(&keys).map_err(|error| IssuerKeysError::InvalidFile {
+            path: config.keys.clone().into(),
+            source: error.into(),
+        })?;
     }
     let (count_sender, refresh_count) = watch::channel(0);
     let refresh_trigger = Arc::new(Notify::new());
@@ -92,14 +133,16 @@ async fn refresh_loop(
                     ISSUER_KEY_FETCH_TIMEOUT,
                     fetch_issuer_keys(&address, config.keys_authority.as_deref()),
                 );
-                request.await.unwrap_or_else(|_elapsed| Err("request timed out".to_owned()))
+                request.await.unwrap_or(Err(IssuerKeysError::Timeout))
             }
-            None => std::fs::read_to_string(&config.keys).map_err(|error| error.to_string()),
+            None => std::fs::read_to_string(&config.keys).map_err(IssuerKeysError::Io),
         };
         let Some(issuer) = issuer.upgrade() else { return };
-        let delay = match read.and_then(|keys| issuer.set_keys(&keys)) {
+        let loaded = read.and_then(|keys| issuer.set_keys(&keys).map_err(IssuerKeysError::InvalidKeys));
+        let delay = match loaded {
             Ok(()) => ISSUER_KEY_REFRESH_INTERVAL,
-            Err(reason) => {
+            Err(error) => {
+                let reason = error.to_string();
                 tracing::warn!(keys = config.keys, reason, "cannot load the token issuer's keys");
                 if issuer.has_keys() { ISSUER_KEY_REFRESH_INTERVAL } else { ISSUER_KEY_RETRY_INTERVAL }
             }
@@ -114,56 +157,53 @@ async fn refresh_loop(
     }
 }
 
-async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> {
-    let host = address.host().ok_or("the URL has no host")?;
+async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, IssuerKeysError> {
+    let host = address.host().ok_or(IssuerKeysError::MissingHost)?;
     let is_tls = address.scheme() == Some(&Scheme::HTTPS);
     let port = address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
     let name = host.trim_matches(['[', ']']);
-    let stream = TcpStream::connect((name, port)).await.map_err(|error| error.to_string())?;
+    let stream = TcpStream::connect((name, port)).await?;
     if !is_tls {
         return send_http_get(address, stream).await;
     }
-    let ca_file = ca_file.ok_or(
-        "https requires keys_authority: the PEM file of the CA that signed the issuer's certificate",
-    )?;
-    let pem = std::fs::read(ca_file).map_err(|error| format!("{}: {error}", ca_file.display()))?;
+    let ca_file = ca_file.ok_or(IssuerKeysError::MissingCa)?;
+    let pem = std::fs::read(ca_file)
+        .map_err(|source| IssuerKeysError::ReadFile { path: ca_file.to_owned(), source })?;
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(&pem) {
-        let added = root.map_err(|error| error.to_string()).map(|root| roots.add(root));
-        added?.map_err(|error| format!("{}: {error}", ca_file.display()))?;
+        roots.add(root?).map_err(|error| IssuerKeysError::InvalidFile {
+            path: ca_file.to_owned(),
+            source: error.into(),
+        })?;
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?
+        .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let name = ServerName::try_from(name.to_owned()).map_err(|error| error.to_string())?;
-    let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
-    send_http_get(address, stream.map_err(|error| error.to_string())?).await
+    let name = ServerName::try_from(name.to_owned())?;
+    let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
+    send_http_get(address, stream).await
 }
 
 async fn send_http_get(
     address: &Uri,
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-) -> Result<String, String> {
-    let describe_error = |error: hyper::Error| error.to_string();
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(describe_error)?;
+) -> Result<String, IssuerKeysError> {
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let connection_task = tokio::spawn(connection);
     let path = address.path_and_query().map_or("/", |path| path.as_str());
     let host = address.authority().map_or("", |authority| authority.as_str());
     let request = Request::get(path).header(header::HOST, host).header(header::ACCEPT, "application/json");
-    let request = request.body(Body::empty()).map_err(|error| error.to_string())?;
-    let response = sender.send_request(request).await.map_err(describe_error)?;
+    let request = request.body(Body::empty())?;
+    let response = sender.send_request(request).await?;
     let status = response.status();
     let body = to_bytes(Body::new(response.into_body()), KEYS_BYTES_MAX).await;
     connection_task.abort();
     if status != StatusCode::OK {
-        return Err(format!("the issuer returned {status}"));
+        return Err(IssuerKeysError::Status(status));
     }
-    let body = body.map_err(|error| error.to_string())?;
-    String::from_utf8(body.to_vec()).map_err(|_| "the response is not valid UTF-8".to_owned())
+    String::from_utf8(body?.to_vec()).map_err(|_| IssuerKeysError::NotUtf8)
 }
 
 #[cfg(test)]
@@ -181,9 +221,10 @@ mod tests {
         let server = tokio::spawn(async move { axum::serve(listener, router).await });
         let uri = |path: &str| issuer_keys_url(&format!("http://{local_address}{path}")).unwrap();
         assert_eq!(fetch_issuer_keys(&uri("/keys"), None).await.unwrap(), "{\"keys\":[]}");
-        assert!(fetch_issuer_keys(&uri("/other"), None).await.unwrap_err().contains("404"));
+        let missing = fetch_issuer_keys(&uri("/other"), None).await;
+        assert!(matches!(missing, Err(IssuerKeysError::Status(StatusCode::NOT_FOUND))));
         let tls = issuer_keys_url(&format!("https://{local_address}/keys")).unwrap();
-        assert!(fetch_issuer_keys(&tls, None).await.unwrap_err().contains("keys_authority"));
+        assert!(matches!(fetch_issuer_keys(&tls, None).await, Err(IssuerKeysError::MissingCa)));
         server.abort();
         assert!(issuer_keys_url("keys.json").is_none() && issuer_keys_url("/etc/fen/keys.json").is_none());
     }

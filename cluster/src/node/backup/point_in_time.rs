@@ -11,7 +11,7 @@
 //! behaviour version 6.
 
 use super::splits::read_logged_splits;
-use super::{BackupDirectory, BackupError, Manifest, file_error};
+use super::{BackupDirectory, BackupError, Manifest, file_error, rejection_error};
 use crate::directory::{DirectoryBackup, SHARD_COPY_LOG_INDEX, SplitCopy};
 use crate::log_time::{self, LogPrefixScanner};
 use crate::node::log_archive::{self, ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, log_time_of};
@@ -33,6 +33,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
+use thiserror::Error;
 
 /// The target time of a restore and the archive to replay.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,19 +44,20 @@ pub struct RestorePoint {
     pub archive: PathBuf,
 }
 
+/// A text that is not a timestamp with a time zone, or is one before 1970.
+#[derive(PartialEq, Eq, Debug, Error)]
+#[error("'{0}' is not a valid timestamp: write it with its time zone, such as 2026-12-20T14:30:05+08:00")]
+pub struct InvalidTimestamp(String);
+
 impl RestorePoint {
     /// Parses a human-readable timestamp.
     ///
     /// # Errors
     /// Returns an error that shows the expected format.
-    pub fn parse_time(text: &str) -> Result<u64, String> {
+    pub fn parse_time(text: &str) -> Result<u64, InvalidTimestamp> {
         let time: Option<jiff::Timestamp> = text.trim().parse().ok();
-        time.and_then(|time| u64::try_from(time.as_nanosecond()).ok()).ok_or_else(|| {
-            format!(
-                "'{text}' is not a valid timestamp: write it with its time zone, such as \
-                 2026-12-20T14:30:05+08:00"
-            )
-        })
+        time.and_then(|time| u64::try_from(time.as_nanosecond()).ok())
+            .ok_or_else(|| InvalidTimestamp(text.to_owned()))
     }
 
     /// Formats a timestamp for display, truncated to milliseconds.
@@ -63,10 +65,6 @@ impl RestorePoint {
         let time = jiff::Timestamp::from_nanosecond(i128::from(nanoseconds)).unwrap_or_default();
         time.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
     }
-}
-
-fn rejection_error(reason: impl Into<String>) -> BackupError {
-    BackupError::Rejected(reason.into())
 }
 
 impl From<ArchiveError> for BackupError {
@@ -572,7 +570,10 @@ mod tests {
         assert_eq!(RestorePoint::format_time(1_500_999_999), "1970-01-01T00:00:01.500Z");
         for invalid in ["", "yesterday", "2026-12-20T14:30:05", "1969-12-31T23:59:59Z"] {
             assert!(
-                RestorePoint::parse_time(invalid).unwrap_err().contains("write it with its time zone"),
+                RestorePoint::parse_time(invalid)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("write it with its time zone"),
                 "{invalid}"
             );
         }

@@ -11,7 +11,7 @@
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
 use super::{
     BackupDirectory, BackupError, BackupProgress, Manifest, ProgressCallback, file_error,
-    raft_members_from_configs,
+    raft_members_from_configs, rejection_error,
 };
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
@@ -96,7 +96,7 @@ fn initial_standby_state(
     manifest: &Manifest,
     (site, archive): (&str, &Path),
 ) -> Result<Standby, BackupError> {
-    fen_objects::check_mount(archive).map_err(BackupError::Rejected)?;
+    fen_objects::check_mount(archive).map_err(rejection_error)?;
     fen_objects::open_archive(archive).map_err(file_error(archive))?;
     let starts = point_in_time::log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
@@ -142,7 +142,7 @@ fn restore_all_nodes(
     }
     let skipped = |group| (group, stored.directory().skipped_commands_of_shard(group));
     let skipped_commands = stored.directory().all_shard_entries().map(|shard| skipped(shard.group)).collect();
-    let directory = stored.bootstrap_on_nodes(nodes).map_err(BackupError::Rejected)?;
+    let directory = stored.bootstrap_on_nodes(nodes).map_err(rejection_error)?;
     let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
     let (logs, progress) = (logs.as_ref(), BackupProgress::default());
@@ -200,8 +200,7 @@ fn validate_new_cluster_nodes(
 ) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
     let reject = |reason: String| Err(BackupError::Rejected(reason));
     let entry = |config: &Config| {
-        let wire::Node { id, peer_address, client_address } =
-            config.node_entry().map_err(BackupError::Rejected)?;
+        let wire::Node { id, peer_address, client_address } = config.node_entry().map_err(rejection_error)?;
         Ok((id, NodeEntry { peer_address, client_address }))
     };
     let nodes: BTreeMap<u64, NodeEntry> = configs.iter().map(entry).collect::<Result<_, BackupError>>()?;

@@ -23,7 +23,7 @@ pub use reconcile::RecoveredTransfer;
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay_and_checkpoint};
 use super::restore::{ancestor_contents, unpack_backup};
-use super::{BackupDirectory, BackupError, Manifest, file_error, raft_members_from_configs};
+use super::{BackupDirectory, BackupError, Manifest, file_error, raft_members_from_configs, rejection_error};
 use crate::config::Config;
 use crate::directory::{Directory, DirectoryBackup};
 use crate::entry_batch::{EntryBatchPacker, PackedCommand};
@@ -79,10 +79,6 @@ pub struct RecoveredShard {
     pub is_from_replica: bool,
     /// The cross-shard transfers after that time, whose side on this shard was repeated.
     pub transfers: Vec<RecoveredTransfer>,
-}
-
-fn rejection_error(reason: impl Into<String>) -> BackupError {
-    BackupError::Rejected(reason.into())
 }
 
 /// The shard's part of the node's own log.

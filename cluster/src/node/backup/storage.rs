@@ -1,6 +1,6 @@
 //! The files of a backup directory, on a file system or in a bucket.
 
-use super::{BackupError, file_error};
+use super::{BackupError, file_error, rejection_error};
 use fen_objects::Bucket;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 pub(super) struct BackupStorage {
     root: PathBuf,
     /// For a URL: the bucket, or the reason why it cannot be opened.
-    bucket: Option<Result<Arc<dyn Bucket>, String>>,
+    bucket: Option<Result<Arc<dyn Bucket>, Arc<io::Error>>>,
 }
 
 impl std::fmt::Debug for BackupStorage {
@@ -23,7 +23,7 @@ impl std::fmt::Debug for BackupStorage {
 
 impl BackupStorage {
     pub(super) fn from_root(root: &Path) -> Self {
-        let open = || fen_objects::open_bucket(root).map_err(|error| error.to_string());
+        let open = || fen_objects::open_bucket(root).map_err(Arc::new);
         Self { root: root.to_owned(), bucket: fen_objects::is_url(root).then(open) }
     }
 
@@ -41,7 +41,7 @@ impl BackupStorage {
     /// Checks that backups can be written here safely, and creates the directory.
     pub(super) fn prepare_for_writing(&self, is_encrypted: bool) -> Result<(), BackupError> {
         if self.bucket.is_none() {
-            fen_objects::check_mount(&self.root).map_err(BackupError::Rejected)?;
+            fen_objects::check_mount(&self.root).map_err(rejection_error)?;
             return fs::create_dir_all(&self.root).map_err(file_error(&self.root));
         }
         if is_encrypted {

@@ -68,7 +68,7 @@ fn chunk_length(changes: &[(u64, CustomerDetails)]) -> usize {
 }
 
 fn check_fields(details: &CustomerDetails) -> Result<(), ServeError> {
-    details.validation_error().map_or(Ok(()), |error| Err(ServeError::Rejected(error)))
+    details.validation_error().map_or(Ok(()), |error| Err(ServeError::rejected(error)))
 }
 
 impl NodeContext {

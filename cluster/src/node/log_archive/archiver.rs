@@ -24,15 +24,17 @@ use crate::shard::kind::PULSE;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
-use fen_raft::{CommittedEntry, Executor, GroupId, ReplicationGroup, StateMachine};
+use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, ReplicationGroup, StateMachine};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
+use std::io;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use thiserror::Error;
 use tokio::time::Instant;
 
 /// The interval between rounds.
@@ -48,6 +50,36 @@ const FREE_SPACE_DIVISOR: u64 = 20;
 const STORAGE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The timeout for the entry that closes an idle window.
 const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A failed probe of the storage. Shared, because it is reported again until the next probe.
+type ProbeError = Arc<fen_objects::ProbeError>;
+
+#[derive(Debug, Error)]
+#[error("entries {first} to {last} are no longer in the log")]
+struct MissingEntries {
+    first: u64,
+    last: u64,
+}
+
+/// The reason why a round failed.
+#[derive(Debug, Error)]
+enum ArchiverError {
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    #[error(transparent)]
+    Log(#[from] GroupError),
+    #[error(transparent)]
+    Executor(#[from] io::Error),
+    #[error(transparent)]
+    Probe(ProbeError),
+    #[error(
+        "the archive holds a different history up to entry {entry}: the nodes were restored from older \
+         disks, or a copy of the cluster writes to it"
+    )]
+    Diverged { entry: u64 },
+    #[error("{0} of this node")]
+    Gap(MissingEntries),
+}
 
 /// The status of one group's archive as seen by this node.
 #[derive(Clone, Default, Debug)]
@@ -92,7 +124,7 @@ struct GroupArchiveState {
     /// The time since which every round has failed.
     failing_since: Option<Instant>,
     /// For the directory group: the time and result of the last probe of the storage.
-    probed: Option<(Instant, Result<(), String>)>,
+    probed: Option<(Instant, Result<(), ProbeError>)>,
     status: ArchiveStatus,
 }
 
@@ -176,7 +208,7 @@ impl LogArchiver {
         if result.is_ok() && group.id() == GroupId::DIRECTORY {
             result = self.probe_storage(&mut state).await;
         }
-        let error = result.err().unwrap_or_default();
+        let error = result.err().map(|error| error.to_string()).unwrap_or_default();
         if error != state.status.error {
             if error.is_empty() {
                 tracing::info!(group = group.id().0, "log archiving has resumed");
@@ -204,21 +236,21 @@ impl LogArchiver {
     }
 
     /// Reports a storage that lacks a guarantee as failing. The files are still written: an unreliable copy is better than none.
-    async fn probe_storage(&self, state: &mut GroupArchiveState) -> Result<(), String> {
+    async fn probe_storage(&self, state: &mut GroupArchiveState) -> Result<(), ArchiverError> {
         if let Some((at, result)) = &state.probed
             && (result.is_ok() || at.elapsed() < STORAGE_PROBE_INTERVAL)
         {
-            return result.clone();
+            return result.clone().map_err(ArchiverError::Probe);
         }
         let (disk, location, writer) = (self.disk.clone(), self.directory.clone(), self.router.node().0);
         let directory = group_dir(self.log_owner(GroupId::DIRECTORY));
         let probe = move || {
-            Ok(fen_objects::check_mount(&location)
-                .and_then(|()| fen_objects::probe_storage_guarantees(&*disk, &directory, writer)))
+            fen_objects::check_mount(&location)?;
+            fen_objects::probe_storage_guarantees(&*disk, &directory, writer)
         };
-        let result = self.run_blocking(probe).await?;
+        let result = self.executor.run_blocking(probe).await?.map_err(ProbeError::from);
         state.probed = Some((Instant::now(), result.clone()));
-        result
+        result.map_err(ArchiverError::Probe)
     }
 
     /// Returns whether the node's disk is too full to retain any log for the archive.
@@ -231,12 +263,12 @@ impl LogArchiver {
         Duration::from_nanos(self.window.saturating_mul(count))
     }
 
-    /// Runs one round for one group. Returns an error message on failure.
+    /// Runs one round for one group.
     async fn run_round<M: StateMachine>(
         &self,
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
-    ) -> Result<(), String> {
+    ) -> Result<(), ArchiverError> {
         let status = group.status();
         // The leader checks in every round: a clone of the cluster may be writing to the same archive.
         let is_known = state.last_check.is_some_and(|(term, at)| {
@@ -285,10 +317,10 @@ impl LogArchiver {
         &self,
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
-    ) -> Result<(), String> {
+    ) -> Result<(), ArchiverError> {
         let (disk, owner, next) = (self.disk.clone(), self.log_owner(group.id()), state.position.next);
         let end = self.run_blocking(move || ArchiveEnd::read(&*disk, owner, next)).await?;
-        match end.compare_with_log(group).await.map_err(|error| error.to_string())? {
+        match end.compare_with_log(group).await? {
             ArchiveContinuity::Same { previous } => {
                 if group.id() == GroupId::DIRECTORY {
                     let (disk, writer, window) =
@@ -313,11 +345,7 @@ impl LogArchiver {
                     let (disk, writer, next) = (self.disk.clone(), self.router.node().0, end.next());
                     self.run_blocking(move || continuity::mark_diverged(&*disk, owner, next, writer)).await?;
                 }
-                Err(format!(
-                    "the archive holds a different history up to entry {}: the nodes were restored from older disks, or a copy \
-                     of the cluster writes to it",
-                    end.next().saturating_sub(1)
-                ))
+                Err(ArchiverError::Diverged { entry: end.next().saturating_sub(1) })
             }
         }
     }
@@ -327,7 +355,11 @@ impl LogArchiver {
     }
 
     /// Reads the archive's position, which this or another node may have advanced.
-    async fn refresh_position(&self, state: &mut GroupArchiveState, group: GroupId) -> Result<(), String> {
+    async fn refresh_position(
+        &self,
+        state: &mut GroupArchiveState,
+        group: GroupId,
+    ) -> Result<(), ArchiverError> {
         let (disk, owner, has_files) = (self.disk.clone(), self.log_owner(group), state.has_files);
         let directory = self.directory.display().to_string();
         let read_position = move || {
@@ -363,13 +395,13 @@ impl LogArchiver {
         &self,
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
-    ) -> Result<(), String> {
+    ) -> Result<(), ArchiverError> {
         let (id, before) = (group.id(), state.position);
         self.check_for_gap(state, group)?;
         let mut pending: Vec<CommittedEntry> = Vec::new();
         let mut next = state.position.next;
         loop {
-            let chunk = group.read_committed_entries(next).await.map_err(|error| error.to_string())?;
+            let chunk = group.read_committed_entries(next).await?;
             let Some(last) = chunk.last() else { break };
             next = last.position.index + 1;
             state.last_entry = Some(first_seen(last.position.index, state.last_entry));
@@ -411,18 +443,17 @@ impl LogArchiver {
         &self,
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
-    ) -> Result<(), String> {
+    ) -> Result<(), ArchiverError> {
         let first_index = group.first_log_index();
         if first_index <= state.position.next {
             state.gap_since = None;
             return Ok(());
         }
         if state.has_files {
-            let missing =
-                format!("entries {} to {} are no longer in the log", state.position.next, first_index - 1);
+            let missing = MissingEntries { first: state.position.next, last: first_index - 1 };
             let since = state.gap_since.get_or_insert_with(Instant::now);
             if since.elapsed() < self.duration_of_windows(GAP_TIMEOUT_WINDOWS) {
-                return Err(format!("{missing} of this node"));
+                return Err(ArchiverError::Gap(missing));
             }
             metrics::counter!("fen_archive_gaps_total").increment(1);
             tracing::error!(
@@ -441,7 +472,7 @@ impl LogArchiver {
         group: GroupId,
         previous: Option<NonZeroU64>,
         entries: Vec<CommittedEntry>,
-    ) -> Result<LogRange, String> {
+    ) -> Result<LogRange, ArchiverError> {
         let (disk, owner, writer) = (self.disk.clone(), self.log_owner(group), self.router.node().0);
         let write = move || {
             let entries: Vec<files::ArchivedLogEntry<'_>> =
@@ -471,9 +502,8 @@ impl LogArchiver {
     async fn run_blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> Result<T, ArchiveError> + Send + 'static,
-    ) -> Result<T, String> {
-        let result = self.executor.run_blocking(job).await.map_err(|error| error.to_string())?;
-        result.map_err(|error| error.to_string())
+    ) -> Result<T, ArchiverError> {
+        Ok(self.executor.run_blocking(job).await??)
     }
 
     async fn propose_idle_entry(&self, group: GroupId) {

@@ -118,8 +118,7 @@ impl SyncPeer<'_> {
                 .router
                 .request_texts(self.node, self.address, &RemittanceTextsRequest::Read(query))
                 .await?;
-            let chunk: wire::TextsPiece =
-                crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+            let chunk: wire::TextsPiece = crate::peer_request::decode_message(response)?;
             // The peer has erased them in the meantime.
             if chunk.content.is_empty() {
                 return Ok(());

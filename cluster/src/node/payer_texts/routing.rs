@@ -72,7 +72,7 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<wire::TextsPiece, ServeError> {
         let read = |response: Bytes| -> Result<wire::TextsPiece, ServeError> {
-            crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)
+            crate::peer_request::decode_message(response)
         };
         let local = read(self.serve_texts(RemittanceTextsRequest::Read(query)).await?)?;
         if local.size > 0 {

@@ -46,7 +46,7 @@ impl ShardRouter {
         match request {
             // Keep changes that this release cannot decode out of the log, where they would stop every node.
             PeerRequest::Change(change) => {
-                DirectoryChange::decode(&change).map_err(GroupError::Rejected)?;
+                DirectoryChange::decode(&change).map_err(|error| GroupError::Rejected(error.to_string()))?;
                 // A directory change has no timestamp of its own, so the field holds the entry's log time.
                 Ok(group
                     .propose(EntryBatch { timestamp: self.clocks.next_log_time(), body: change })

@@ -106,8 +106,7 @@ impl ShardRouter {
                 result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
             )?
         };
-        let release: wire::NodeRelease =
-            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        let release: wire::NodeRelease = peer_request::decode_message(response)?;
         self.links
             .peer_versions()
             .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
@@ -134,7 +133,7 @@ impl ShardRouter {
         let response = peer_request::decode_response(
             result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
         )?;
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+        peer_request::decode_message(response)
     }
 }
 

@@ -7,14 +7,14 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
 use crate::node::access::reauthorise_peer_caller;
-use crate::peer_request::{self, PeerRequest, ShardQuery};
+use crate::peer_request::{self, PeerRequest, PeerRequestError, ShardQuery};
 use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
 use fen_api::report::NodeReport;
 use fen_net::{NodeId, PeerRejection, StreamKind};
-use fen_raft::{ForwardHandler, GroupId};
+use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -131,7 +131,7 @@ impl ShardRouter {
         match peer_request::decode_response(
             result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
         ) {
-            Ok(response) => peer_request::decode_message(response).map(Some).map_err(ServeError::Unavailable),
+            Ok(response) => peer_request::decode_message(response).map(Some),
             Err(ServeError::Rejected(_)) => Ok(None),
             Err(error) => Err(error),
         }
@@ -166,7 +166,7 @@ impl ForwardHandler for ShardRouter {
         &self,
         group: GroupId,
         request: Bytes,
-    ) -> Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>> {
+    ) -> Pin<Box<dyn Future<Output = Result<Bytes, ForwardHandlerError>> + Send>> {
         let router = self.clone();
         Box::pin(async move {
             let (log_time, request) = peer_request::take_time(request);
@@ -175,10 +175,10 @@ impl ForwardHandler for ShardRouter {
             let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
                 PeerRequest::decode(request)
             } else {
-                Err("the request uses a newer protocol version".to_owned())
+                Err(PeerRequestError::NewerProtocol)
             };
             let response = match peer_request {
-                Err(reason) => Err(ServeError::Rejected(reason)),
+                Err(error) => Err(ServeError::rejected(error)),
                 // The step depends on an entry of another log but carries no log time: the sender has not yet
                 // learned that all nodes support log times.
                 Ok(peer_request)

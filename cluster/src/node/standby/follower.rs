@@ -10,6 +10,7 @@
 
 mod shard_copy;
 
+use super::error::{SplitObstacle, StandbyError};
 use super::fence;
 use super::position::StandbyProgressReport;
 use super::progress;
@@ -21,7 +22,6 @@ use crate::directory::{
     Directory, DirectoryChange, FollowedEntry, IDLE_ENTRY_TAG, SiteChange, SiteFence, SplitCopy, Standby,
 };
 use crate::entry_batch::to_standby_entry;
-use crate::error::ServeError;
 use crate::node::log_archive;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
@@ -125,7 +125,8 @@ impl StandbyReplicator {
             let directory = changes.borrow_and_update().clone();
             let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
             let error = if let Some(standby) = directory.standby.as_ref().filter(|_| leads) {
-                let error = self.run_round(standby, &directory).await.err().unwrap_or_default();
+                let result = self.run_round(standby, &directory).await;
+                let error = result.err().map(|error| error.to_string()).unwrap_or_default();
                 self.report_progress(standby, &error).await;
                 error
             } else {
@@ -153,19 +154,20 @@ impl StandbyReplicator {
     }
 
     /// The followed cluster's archive and id.
-    fn open_source_archive(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), String> {
-        let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(|error| error.to_string())?;
+    fn open_source_archive(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), StandbyError> {
+        let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(StandbyError::InvalidClusterId)?;
         if let Some(disk) = &self.archive {
             return Ok((disk.clone(), cluster));
         }
         let opened = fen_objects::open_archive(&standby.archive);
-        let opened = opened.map_err(|error| format!("{}: {error}", standby.archive.display()));
-        self.obstacle = opened.as_ref().err().cloned();
+        let opened =
+            opened.map_err(|source| StandbyError::OpenArchive { archive: standby.archive.clone(), source });
+        self.obstacle = opened.as_ref().err().map(ToString::to_string);
         Ok((self.archive.insert(opened?).clone(), cluster))
     }
 
-    /// Runs one round, or returns an error message.
-    async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), String> {
+    /// Runs one round.
+    async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), StandbyError> {
         let (disk, cluster) = self.open_source_archive(standby)?;
         if let Some(split) = directory.active_split().filter(|split| !split.is_whole) {
             return self.finish_copy(split.shard.group).await;
@@ -225,7 +227,7 @@ impl StandbyReplicator {
         standby: &Standby,
         directory: &Directory,
         entered: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), StandbyError> {
         let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
         let interval = self
             .run_blocking(move || log_archive::read_archive_interval(&*disk, cluster))
@@ -298,9 +300,8 @@ impl StandbyReplicator {
     async fn run_blocking<T: Send + 'static>(
         &self,
         run: impl FnOnce() -> Result<T, ArchiveError> + Send + 'static,
-    ) -> Result<T, String> {
-        let result = self.executor.run_blocking(run).await.map_err(|error| error.to_string())?;
-        result.map_err(|error| error.to_string())
+    ) -> Result<T, StandbyError> {
+        Ok(self.executor.run_blocking(run).await??)
     }
 
     /// Fences the other site by writing to its archive, which makes its nodes stop serving.
@@ -310,7 +311,7 @@ impl StandbyReplicator {
         cluster: u128,
         standby: &Standby,
         term: u64,
-    ) -> Result<(), String> {
+    ) -> Result<(), StandbyError> {
         if self.fenced_at.is_some() {
             return Ok(());
         }
@@ -318,15 +319,12 @@ impl StandbyReplicator {
         let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
         match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
             Ok(existing) if existing.site != new_fence.site => {
-                return Err(format!(
-                    "site {} has already taken over: this site remains a standby",
-                    existing.site
-                ));
+                return Err(StandbyError::AlreadyTakenOver { site: existing.site });
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
                 tracing::error!(fault = %error, "cannot fence the other site through its archive: run fen cluster fence on that site");
-                self.fence_error = error;
+                self.fence_error = error.to_string();
             }
         }
         self.fenced_at = Some(Instant::now());
@@ -334,20 +332,23 @@ impl StandbyReplicator {
     }
 
     /// Returns each shard's position in the replicated log and the end of its feed.
-    async fn shard_positions(&self, directory: &Directory) -> Result<BTreeMap<u32, (u64, String)>, String> {
+    async fn shard_positions(
+        &self,
+        directory: &Directory,
+    ) -> Result<BTreeMap<u32, (u64, String)>, StandbyError> {
         let requests = directory.all_shard_entries().map(async |shard| {
-            Ok::<_, String>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
+            Ok::<_, StandbyError>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
         });
         Ok(try_join_all(requests).await?.into_iter().collect())
     }
 
     /// Has a shard's leader append entries, and returns the shard's new position and feed end.
-    async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), String> {
+    async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), StandbyError> {
         let request = PeerRequest::Follow(entries.encode());
         let response =
             self.router.request_from_leader(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
-        let response = response.map_err(|error| format!("shard {group}: {error}"))?;
-        let (position, feed) = response.bytes.split_first_chunk().ok_or("malformed response from a shard")?;
+        let response = response.map_err(|source| StandbyError::Shard { group, source })?;
+        let (position, feed) = response.bytes.split_first_chunk().ok_or(StandbyError::MalformedResponse)?;
         Ok((u64::from_le_bytes(*position), String::from_utf8_lossy(feed).into_owned()))
     }
 
@@ -358,7 +359,7 @@ impl StandbyReplicator {
         disk: &Arc<dyn Disk>,
         standby: &Standby,
         directory: &Arc<Directory>,
-    ) -> Result<Option<ReplicationRound>, String> {
+    ) -> Result<Option<ReplicationRound>, StandbyError> {
         let (mut logs, disk, directory) = (std::mem::take(&mut self.logs), disk.clone(), directory.clone());
         let (reached, abandoned) = (standby.reached, self.abandoned_split);
         (self.next_copy, self.awaited_split) = (None, None);
@@ -393,12 +394,8 @@ impl StandbyReplicator {
         }
         if !has_any {
             // Otherwise an unmounted directory would look like an idle site.
-            let error = format!(
-                "{} contains no logs of the other site: check that it is mounted and that files are \
-                 being copied to it",
-                standby.archive.display()
-            );
-            self.obstacle = Some(error.clone());
+            let error = StandbyError::EmptyArchive { archive: standby.archive.clone() };
+            self.obstacle = Some(error.to_string());
             return Err(error);
         }
         let split = splits.obstacle.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
@@ -408,11 +405,14 @@ impl StandbyReplicator {
 
     /// Records why the archive cannot be applied to its end, and returns an error if that has stopped the standby.
     /// `split` describes a split that cannot be followed, and whether the standby has reached it.
-    fn check_obstacles(&mut self, split: Option<(String, bool)>, is_stopped: bool) -> Result<(), String> {
-        let blocked = self
-            .logs
-            .iter()
-            .find_map(|(group, log)| Some(format!("{}: {}", name(*group), log.blocked_reason()?)));
+    fn check_obstacles(
+        &mut self,
+        split: Option<(SplitObstacle, bool)>,
+        is_stopped: bool,
+    ) -> Result<(), StandbyError> {
+        let blocked = self.logs.iter().find_map(|(group, log)| {
+            Some(StandbyError::LogBlocked { group: *group, reason: log.blocked_reason()?.to_owned() })
+        });
         let gap = self.logs.iter().find_map(|(group, log)| {
             Some(format!(
                 "entry {} of {} is missing in the archive, and later ones are there",
@@ -420,31 +420,26 @@ impl StandbyReplicator {
                 name(*group)
             ))
         });
-        self.obstacle = split.clone().map(|(reason, _)| reason).or_else(|| blocked.clone()).or(gap);
-        let reached_split = split.and_then(|(reason, is_reached)| is_reached.then_some(reason));
+        let split_reason = split.map(|(reason, _)| reason.to_string());
+        self.obstacle = split_reason.or_else(|| blocked.as_ref().map(ToString::to_string)).or(gap);
+        let reached_split =
+            split.and_then(|(reason, is_reached)| is_reached.then_some(StandbyError::Split(reason)));
         if let Some(error) = reached_split.or(blocked).filter(|_| is_stopped) {
             return Err(error);
         }
         let is_stalled = is_stopped && self.advanced_at.elapsed() > MISSING_ARCHIVE_FILE_TIMEOUT;
         let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing_entry_index()?)));
         if let Some((group, entry)) = missing.filter(|_| is_stalled) {
-            return Err(format!(
-                "entry {entry} of {} is missing from the archive, but later entries are present. \
-                 Unless its copy is delayed, the other site's archive has a gap: reinitialise the \
-                 standby from a backup taken after the gap (fen cluster follow)",
-                name(group)
-            ));
+            return Err(StandbyError::MissingEntry { group, entry });
         }
         match self.awaited_split.filter(|_| is_stalled) {
-            Some((group, _)) => Err(format!(
-                "waiting for the other site to create shard {group}: complete its split, or run fen cluster cancel-split there"
-            )),
+            Some((group, _)) => Err(StandbyError::AwaitingSplit { group }),
             None => Ok(()),
         }
     }
 
     /// Applies a round: each shard's part first, then the cluster directory's.
-    async fn apply_round(&self, round: &ReplicationRound, standby: &Standby) -> Result<(), String> {
+    async fn apply_round(&self, round: &ReplicationRound, standby: &Standby) -> Result<(), StandbyError> {
         let shards = standby.places.keys().copied().filter(|group| *group != 0);
         let appends = shards.map(async |group| {
             let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
@@ -456,7 +451,7 @@ impl StandbyReplicator {
             if position == expected {
                 return Ok((group, position));
             }
-            Err(format!("shard {group}: at entry {position} of the replicated log, expected {expected}"))
+            Err(StandbyError::UnexpectedPosition { group, position, expected })
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
         let part = round.parts.get(&0).map_or(&[][..], Vec::as_slice);
@@ -470,7 +465,7 @@ impl StandbyReplicator {
         part: &[CommittedEntry],
         (until, shard_positions): (u64, BTreeMap<u32, u64>),
         standby: &Standby,
-    ) -> Result<(), String> {
+    ) -> Result<(), StandbyError> {
         let (mut after, mut rest) = (standby.places.get(&0).copied().unwrap_or(0), part);
         loop {
             let mut bytes = 0;
@@ -506,11 +501,10 @@ impl StandbyReplicator {
         }
     }
 
-    async fn submit_site_change(&self, change: SiteChange) -> Result<(), String> {
+    async fn submit_site_change(&self, change: SiteChange) -> Result<(), StandbyError> {
         let change = DirectoryChange::Site(Box::new(change));
-        let changed: Result<(), ServeError> =
-            self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
-        changed.map_err(|error| format!("directory: {error}"))
+        let changed = self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
+        changed.map_err(StandbyError::Directory)
     }
 
     /// Makes all shards start serving, then records the failover in the cluster directory.
@@ -519,14 +513,11 @@ impl StandbyReplicator {
         standby: &Standby,
         directory: &Directory,
         stopped_at: Option<u64>,
-    ) -> Result<(), String> {
+    ) -> Result<(), StandbyError> {
         let shard_positions = self.shard_positions(directory).await?;
         for (group, (position, _)) in &shard_positions {
             if *position != 0 && standby.places.get(group) != Some(position) {
-                return Err(format!(
-                    "shard {group} has replicated more of the other site's log than the other \
-                     shards: the archive must stay available a little longer"
-                ));
+                return Err(StandbyError::ShardAhead { group: *group });
             }
         }
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };

@@ -4,13 +4,11 @@
 //! afterwards. So the standby stops where the parent is about to release its customers, until the directory's log shows the
 //! copy or the end of the split. If the primary stops in between, the standby abandons the split.
 
+use super::error::SplitObstacle;
 use super::source_log::ArchivedLogReader;
 use crate::directory::{Directory, DirectoryChange, SplitCopy, SplitEvent};
 use fen_book::Behaviour;
 use std::collections::BTreeMap;
-
-const REINITIALISE_STANDBY_HINT: &str =
-    "reinitialise the standby from a backup taken after that (fen cluster follow)";
 
 /// The constraints that the unapplied part of the directory's log puts on the next round.
 #[derive(Default)]
@@ -22,7 +20,7 @@ pub(super) struct SplitConstraints {
     /// The new shard of the split whose outcome the standby is waiting for.
     pub(super) awaited: Option<u32>,
     /// Why the standby cannot get past `limit`.
-    pub(super) obstacle: Option<String>,
+    pub(super) obstacle: Option<SplitObstacle>,
     /// For each new shard, the log time before which its own log changes nothing.
     pub(super) idle_until: BTreeMap<u32, u64>,
 }
@@ -46,10 +44,7 @@ impl SplitConstraints {
             behaviour = behaviour.max(activated_behaviour(&change));
             match SplitEvent::from_change(&change) {
                 Some(SplitEvent::Requested) if !Behaviour::new(behaviour).balances_replicas() => {
-                    outlook.block_at_time(
-                        time.saturating_sub(1),
-                        "the other site has added a shard before `fen cluster upgrade`",
-                    );
+                    outlook.block_at_time(time.saturating_sub(1), SplitObstacle::BeforeUpgrade);
                 }
                 Some(SplitEvent::Release { group, .. }) if group >= directory.next_shard() => {
                     outlook.limit_to_time(time.max(standby.reached + 1));
@@ -71,10 +66,7 @@ impl SplitConstraints {
             let mut parent = logs.get(&copy.parent).into_iter().flat_map(ArchivedLogReader::buffered_entries);
             if standby.places.get(&copy.parent).is_none_or(|position| *position > copy.at) {
                 outlook.copy = None;
-                outlook.block_at_time(
-                    standby.reached,
-                    "the other site has completed a split that this site had abandoned",
-                );
+                outlook.block_at_time(standby.reached, SplitObstacle::Abandoned);
             } else if let Some((time, _)) = parent.find(|(_, entry)| entry.position.index == copy.at) {
                 // The site is then at a consistent cut for as long as the copy takes.
                 outlook.limit_to_time(time.max(standby.reached + 1));
@@ -87,9 +79,9 @@ impl SplitConstraints {
         self.limit = Some(self.limit.map_or(time, |limit| limit.min(time)));
     }
 
-    fn block_at_time(&mut self, time: u64, reason: &str) {
+    fn block_at_time(&mut self, time: u64, obstacle: SplitObstacle) {
         self.limit_to_time(time);
-        self.obstacle.get_or_insert_with(|| format!("{reason}: {REINITIALISE_STANDBY_HINT}"));
+        self.obstacle.get_or_insert(obstacle);
     }
 }
 

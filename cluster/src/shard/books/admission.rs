@@ -4,6 +4,7 @@
 
 use super::{ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
+use crate::shard::error::StepError;
 use crate::shard::slot_ownership::SlotOwnership;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::clearing::{Step, step_id};
@@ -42,7 +43,7 @@ fn is_paid_from_suspense(event: &Transfer) -> bool {
 }
 
 impl SlotGuard<'_> {
-    fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, String> {
+    fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, StepError> {
         Ok(match number {
             book::CREATE_ACCOUNTS => steps::borrow_aligned_records::<Account>(body)?
                 .iter()

@@ -43,6 +43,7 @@ use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, 
 use prost::Message as _;
 use std::collections::BTreeMap;
 use std::io;
+use thiserror::Error;
 
 /// First behaviour version in which shards authorise commands.
 pub(crate) const AUTHORIZATION_SINCE: u16 = 3;
@@ -62,6 +63,15 @@ pub(crate) struct CallerEntry {
     pub(crate) name: String,
 }
 
+/// The reason why a [`CallerEntry`] cannot be decoded.
+#[derive(PartialEq, Eq, Debug, Error)]
+pub(super) enum CallerEntryError {
+    #[error("caller record has no name")]
+    MissingName,
+    #[error("caller name is not valid UTF-8 or is too long")]
+    InvalidName,
+}
+
 impl CallerEntry {
     pub(crate) fn encode(grants_version: u32, name: &str) -> Bytes {
         if name.is_empty() {
@@ -71,16 +81,12 @@ impl CallerEntry {
         }
     }
 
-    pub(super) fn decode(body: &[u8]) -> Result<Self, String> {
+    pub(super) fn decode(body: &[u8]) -> Result<Self, CallerEntryError> {
         let Some((grants_version, name)) = body.split_first_chunk::<4>() else {
-            return if body.is_empty() {
-                Ok(Self::default())
-            } else {
-                Err("caller record has no name".to_owned())
-            };
+            return if body.is_empty() { Ok(Self::default()) } else { Err(CallerEntryError::MissingName) };
         };
         let name = String::from_utf8(name.to_vec()).ok().filter(|name| name.len() <= NAME_MAX);
-        let name = name.ok_or("caller name is not valid UTF-8 or is too long")?;
+        let name = name.ok_or(CallerEntryError::InvalidName)?;
         Ok(Self { grants_version: u32::from_le_bytes(*grants_version), name })
     }
 }
@@ -183,7 +189,7 @@ impl ShardLedger {
         if !self.grants.is_closed() || self.behaviour() < AUTHORIZATION_SINCE {
             return Ok(None);
         }
-        #[cfg(feature = "planted")]
+        #[cfg(feature = "mutations")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::GrantsOfGateway) {
             return Ok(None);
         }

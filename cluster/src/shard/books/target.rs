@@ -38,7 +38,7 @@ impl ShardLedger {
             } else {
                 build_target_leg(transfer, account)
             };
-            #[cfg(feature = "planted")]
+            #[cfg(feature = "mutations")]
             let leg = inject_bugs(leg, proposal);
             legs.push(leg);
         }
@@ -210,7 +210,7 @@ pub(super) fn build_target_leg(requested: &Transfer, clearing: AccountId) -> Tra
     }
 }
 
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 fn inject_bugs(leg: Transfer, proposal: u64) -> Transfer {
     use fen_raft::mutations::{InjectableBug, is_injected};
     if is_injected(InjectableBug::LostInClearing) {

@@ -15,6 +15,7 @@
 //! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
+use crate::shard::error::StepError;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
 use fen_book::receivables::SALE_CODE;
@@ -264,14 +265,16 @@ pub fn shard_pair(body: &[u8]) -> (u32, u32) {
 /// Decodes the output of [`encode_step`]. The bytes must be aligned.
 pub fn decode_step<T: FromBytes + Immutable + KnownLayout>(
     body: &[u8],
-) -> Result<((u32, u32), &[T]), String> {
-    let (header, rest) = body.split_at_checked(HEADER_BYTES).ok_or("step command lacks its shard header")?;
+) -> Result<((u32, u32), &[T]), StepError> {
+    let (header, rest) = body.split_at_checked(HEADER_BYTES).ok_or(StepError::MissingHeader)?;
     Ok((shard_pair(header), borrow_aligned_records(rest)?))
 }
 
 /// Borrows records from aligned bytes.
-pub fn borrow_aligned_records<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
-    <[T]>::ref_from_bytes(body).map_err(|_| format!("{} bytes are not a whole number of steps", body.len()))
+pub fn borrow_aligned_records<T: FromBytes + Immutable + KnownLayout>(
+    body: &[u8],
+) -> Result<&[T], StepError> {
+    <[T]>::ref_from_bytes(body).map_err(|_| StepError::PartialRecord { bytes: body.len() })
 }
 
 /// Copies records from bytes with any alignment.

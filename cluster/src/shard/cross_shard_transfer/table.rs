@@ -1,6 +1,7 @@
 //! The table of open cross-shard transfers on their source shard. It is part of the shard's replicated state.
 
 use crate::shard::cross_shard_transfer::requesters::RequesterNames;
+use crate::shard::error::CheckpointTableError;
 use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Amount, Book, LedgerCode, Timestamp, Transfer, TransferFlags, TransferId};
@@ -406,9 +407,9 @@ impl CrossShardTable {
         all.chunks(TRANSFERS_PER_PAGE).map(page).collect()
     }
 
-    /// Restores one checkpoint page. Returns an error message if it is invalid.
-    pub fn restore(&mut self, page: &[u8]) -> Result<(), String> {
-        let corrupt = || "a checkpoint page of open cross-shard transfers is corrupt".to_owned();
+    /// Restores one checkpoint page.
+    pub fn restore(&mut self, page: &[u8]) -> Result<(), CheckpointTableError> {
+        let corrupt = || CheckpointTableError::CrossShardTransfers;
         let (count, _) = page.split_first_chunk::<8>().ok_or_else(corrupt)?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
         if page.len() != PAGE_BYTES || count > TRANSFERS_PER_PAGE {

@@ -13,6 +13,7 @@ use super::{
     CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, RecordWrite, RecordsCommand, RecordsState,
     StoredRecord,
 };
+use crate::shard::error::CheckpointTableError;
 use crate::shard::page_changes::PageChanges;
 use crate::shard::slot_ownership::split_into_pages;
 use bytes::{Buf as _, BufMut as _, Bytes};
@@ -174,14 +175,14 @@ impl CustomerRecords {
 pub(crate) struct RecordPages(Vec<u8>);
 
 impl RecordPages {
-    pub(crate) fn push_page(&mut self, mut page: &[u8]) -> Result<(), String> {
+    pub(crate) fn push_page(&mut self, mut page: &[u8]) -> Result<(), CheckpointTableError> {
         let length = page.try_get_u64_le().ok().and_then(|length| usize::try_from(length).ok());
         let payload = length.and_then(|length| page.get(..length));
-        self.0.extend_from_slice(payload.ok_or("a page of customer records is truncated")?);
+        self.0.extend_from_slice(payload.ok_or(CheckpointTableError::TruncatedCustomerPage)?);
         Ok(())
     }
 
-    pub(crate) fn decode(self) -> Result<CustomerRecords, String> {
-        CustomerRecords::decode(&self.0).ok_or_else(|| "the customer records are malformed".to_owned())
+    pub(crate) fn decode(self) -> Result<CustomerRecords, CheckpointTableError> {
+        CustomerRecords::decode(&self.0).ok_or(CheckpointTableError::CustomerRecords)
     }
 }

@@ -7,8 +7,9 @@
 
 pub(crate) mod propose;
 
-use super::{ShardMachine, TIME_PAGE, log_time_in};
+use super::ShardMachine;
 use crate::entry_batch::{self, EntryBatchOrigin};
+use crate::shard::checkpoint_tables::{TIME_PAGE, log_time_in};
 use crate::shard::kind::PULSE;
 use bytes::{Bytes, BytesMut};
 use fen_raft::MachineResponse;

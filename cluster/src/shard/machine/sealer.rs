@@ -13,18 +13,28 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use thiserror::Error;
 
 /// The number of full chunks that may be queued before the state machine blocks.
 const QUEUED_CHUNKS_MAX: usize = 2;
 /// How often a blocked state machine checks whether the disk is full.
 const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The reason why sealing a chunk or merging the index failed.
+#[derive(Debug, Error)]
+enum SealError {
+    #[error(transparent)]
+    Journal(JournalError),
+    #[error("cannot write a journal segment: the disk is full")]
+    DiskFull,
+}
+
 /// The state machine's handle to the background sealer.
 pub(super) struct ChunkSealer {
     chunks: BackgroundWorker<Arc<Chunk>>,
-    sealed: Receiver<Result<u32, String>>,
+    sealed: Receiver<Result<u32, SealError>>,
     /// Sealing results that were received but not yet consumed.
-    results: VecDeque<Result<u32, String>>,
+    results: VecDeque<Result<u32, SealError>>,
     /// The number of submitted chunks without a result yet.
     in_flight: usize,
     /// Chunks that are not submitted yet. While the disk is full, this can grow to as many as fitted into the
@@ -52,8 +62,8 @@ impl ChunkSealer {
             let number = chunk.number;
             let result = disk_space.retry_while_full(JournalError::is_full, || seal(&journal, &chunk));
             let result = match result {
-                Some(result) => result.map(|()| number).map_err(|error| error.to_string()),
-                None => Err("cannot write a journal segment: the disk is full".to_owned()),
+                Some(result) => result.map(|()| number).map_err(SealError::Journal),
+                None => Err(SealError::DiskFull),
             };
             // If the state machine is gone, the chunk stays sealed. One notification covers all earlier
             // chunks.
@@ -103,7 +113,7 @@ impl ChunkSealer {
         Ok(())
     }
 
-    fn record_result(&mut self, sealed: Result<u32, String>) {
+    fn record_result(&mut self, sealed: Result<u32, SealError>) {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.results.push_back(sealed);
     }
@@ -129,7 +139,7 @@ fn start_merger(
     executor: &Executor,
     journal: Arc<Journal>,
     checkpoint_chunk: Arc<AtomicU32>,
-    done: Sender<Result<u32, String>>,
+    done: Sender<Result<u32, SealError>>,
 ) -> io::Result<BackgroundWorker<()>> {
     let merge = move |()| {
         loop {
@@ -137,7 +147,7 @@ fn start_merger(
                 Ok(true) => {}
                 Ok(false) => return,
                 Err(error) if error.is_full() => return,
-                Err(error) => return drop(done.send(Err(error.to_string()))),
+                Err(error) => return drop(done.send(Err(SealError::Journal(error)))),
             }
         }
     };

@@ -90,10 +90,10 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
 #[test]
 fn compression_is_allowed_only_from_behaviour_version_6() {
     let mut machine = empty_test_machine();
-    let allows_compression = machine.allows_compression();
+    let hints = machine.proposer_hints();
     for (index, version) in [(1, 5_u16), (2, 6)] {
-        assert!(!allows_compression.load(Ordering::Relaxed));
+        assert!(!hints.allows_compression());
         apply(&mut machine, index, steps::kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes());
     }
-    assert!(allows_compression.load(Ordering::Relaxed));
+    assert!(hints.allows_compression());
 }

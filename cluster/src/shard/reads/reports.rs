@@ -140,7 +140,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn read_feed_page(&self, message: wire::FeedRequest) -> Result<Bytes, ServeError> {
-        let mut request = feed::feed_request(&message).map_err(ServeError::Rejected)?;
+        let mut request = feed::feed_request(&message).map_err(ServeError::rejected)?;
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
         });

@@ -19,15 +19,16 @@ use fen_ledger::{
 };
 use fen_store::journal::ArchiveOutcome;
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
+use thiserror::Error;
 
 /// Maximum number of internal bank accounts examined for one page.
 const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
 
 impl ShardReader<'_> {
     pub(super) async fn search_transfers(&self, message: wire::TransferSearch) -> Result<Bytes, ServeError> {
-        let (search, period) = search::transfer_search(&message).map_err(ServeError::Rejected)?;
+        let (search, period) = search::transfer_search(&message).map_err(ServeError::rejected)?;
         let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
         let find = move |past: &ShardHistory<'_>| {
             let period = restrict_period(past, period, begin)?;
@@ -42,7 +43,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn search_accounts(&self, message: wire::AccountSearch) -> Result<Bytes, ServeError> {
-        let (search, period) = search::account_search(&message).map_err(ServeError::Rejected)?;
+        let (search, period) = search::account_search(&message).map_err(ServeError::rejected)?;
         let after = parse_cursor(&message.after)?;
         let find = move |past: &ShardHistory<'_>| {
             let booked = searching::booked_in(past, period)?;
@@ -75,7 +76,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn read_turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
-        let request = search::read_turnover_request(&message).map_err(ServeError::Rejected)?;
+        let request = search::read_turnover_request(&message).map_err(ServeError::rejected)?;
         // A customer's entire history is reported by the shard that serves them.
         let customer = request.account_id.filter(|account| home(*account) != Home::Everywhere);
         let begin = if customer.is_some() { Timestamp::ZERO } else { self.own_history_start().await? };
@@ -119,7 +120,10 @@ impl ShardReader<'_> {
             if let Some((Some((current_path, new_path)), to)) = &links
                 && let Err(error) = redirect_archive(current_path, new_path, Path::new(to))
             {
-                return Ok(wire::MemberArchived { fault: error, ..wire::MemberArchived::default() });
+                return Ok(wire::MemberArchived {
+                    fault: error.to_string(),
+                    ..wire::MemberArchived::default()
+                });
             }
             let begin = searching::booked_in(past, Period::Booked { first: date, last: date })?;
             let Some((before, _)) = begin.ends() else { return Ok(wire::MemberArchived::default()) };
@@ -141,19 +145,31 @@ impl ShardReader<'_> {
     }
 }
 
+/// The reason why a shard's archive cannot move to another location.
+#[derive(Debug, Error)]
+enum RedirectError {
+    #[error("{url}: {source}")]
+    Url { url: PathBuf, source: io::Error },
+    #[error("the old history of this replica is in a bucket: omit --to")]
+    InBucket,
+    #[error(transparent)]
+    Mount(fen_objects::ProbeError),
+    #[error("{directory}: {source}: the directory must exist and be writable by the node")]
+    Directory { directory: PathBuf, source: io::Error },
+}
+
 /// Makes a shard's archive continue at `new_path`, which is below the directory or URL `base`.
-fn redirect_archive(current_path: &Path, new_path: &Path, base: &Path) -> Result<(), String> {
-    let to = base.display();
+fn redirect_archive(current_path: &Path, new_path: &Path, base: &Path) -> Result<(), RedirectError> {
     if fen_objects::is_url(base) {
         return fen_objects::set_history_url(current_path, new_path)
-            .map_err(|error| format!("{to}: {error}"));
+            .map_err(|source| RedirectError::Url { url: base.to_owned(), source });
     }
     if fen_objects::has_history_url(current_path) {
-        return Err("the old history of this replica is in a bucket: omit --to".to_owned());
+        return Err(RedirectError::InBucket);
     }
-    fen_objects::check_mount(base)?;
+    fen_objects::check_mount(base).map_err(RedirectError::Mount)?;
     relocate_archive(current_path, new_path, base)
-        .map_err(|error| format!("{to}: {error}: the directory must exist and be writable by the node"))
+        .map_err(|source| RedirectError::Directory { directory: base.to_owned(), source })
 }
 
 /// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and

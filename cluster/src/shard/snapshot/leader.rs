@@ -11,7 +11,7 @@ use crate::shard::ShardMachine;
 use bytes::Bytes;
 use fen_api::wire::{self, PictureMove};
 use fen_raft::ReplicationGroup;
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 use fen_raft::mutations::{self, InjectableBug};
 use prost::Message as _;
 use std::io;
@@ -171,7 +171,7 @@ impl SnapshotLeader {
         let paused_at =
             self.lock_state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded_error)?;
         let from = group.read_index().await?.max(paused_at);
-        #[cfg(feature = "planted")]
+        #[cfg(feature = "mutations")]
         let from = if mutations::is_injected(InjectableBug::InconsistentBackup) { 0 } else { from };
         let stage = start_checkpoint(group, from).await?;
         let mut state = self.lock_state();

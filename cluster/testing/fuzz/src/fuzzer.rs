@@ -125,11 +125,11 @@ mod tests {
     #[test]
     fn panicking_decoder_is_detected() {
         fn read(bytes: &[u8]) {
-            assert!(bytes.first() != Some(&b'x'), "the planted one");
+            assert!(bytes.first() != Some(&b'x'), "the injected one");
         }
         let buggy = FuzzTarget { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
         let (input, message) =
             fuzz_decoder(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
-        assert_eq!((input[0], message.as_str()), (b'x', "the planted one"));
+        assert_eq!((input[0], message.as_str()), (b'x', "the injected one"));
     }
 }

@@ -2,7 +2,7 @@
 //! customers must be served within a minute, the sender must receive an error, and a restarted or newly added
 //! replica must skip the command too.
 //!
-//! The failure is injected into the book ([`fen_book::planted`]), so the printed panics are expected.
+//! The failure is injected into the book ([`fen_book::fault_injection`]), so the printed panics are expected.
 
 use crate::oracle;
 use crate::sim_cluster::{SimCluster, node_peer_address};
@@ -10,10 +10,10 @@ use crate::trace::RunTrace;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{ERROR_CODE_KEY, ErrorCode, records, wire};
+use fen_book::fault_injection::{inject_assertion_failure, inject_failure_on_arrival};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
-use fen_book::planted::{inject_assertion_failure, inject_failure_on_arrival};
 use fen_book::{
     Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId,
 };

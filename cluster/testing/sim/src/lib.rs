@@ -18,7 +18,7 @@ pub mod failures;
 pub mod growth;
 pub mod log_recorder;
 pub mod marks;
-#[cfg(feature = "planted")]
+#[cfg(feature = "mutations")]
 pub mod mutations;
 pub mod oracle;
 mod payments;

@@ -69,11 +69,11 @@ struct SimOptions {
     #[arg(long, hide = true)]
     quiet: bool,
     /// Enables each mutation in turn and reports how many seeds it took to detect.
-    #[cfg(feature = "planted")]
-    #[arg(long, conflicts_with_all = ["seed", "seeds", "minutes"])]
-    planted: bool,
+    #[cfg(feature = "mutations")]
+    #[arg(long, alias = "planted", conflicts_with_all = ["seed", "seeds", "minutes"])]
+    mutations: bool,
     /// The number of the mutation to enable in this process.
-    #[cfg(feature = "planted")]
+    #[cfg(feature = "mutations")]
     #[arg(long, hide = true)]
     bug: Option<usize>,
     /// Also prints the nodes' logs.
@@ -83,8 +83,8 @@ struct SimOptions {
 
 fn main() -> ExitCode {
     let options = SimOptions::parse();
-    #[cfg(feature = "planted")]
-    if options.planted {
+    #[cfg(feature = "mutations")]
+    if options.mutations {
         return fen_sim::mutations::run(options.jobs);
     }
     let size = options.nodes.zip(options.shards);
@@ -123,7 +123,7 @@ fn main() -> ExitCode {
 
 fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
     entropy::set_seed(seed);
-    #[cfg(feature = "planted")]
+    #[cfg(feature = "mutations")]
     options.bug.and_then(|number| fen_sim::mutations::INJECTABLE_BUGS.get(number)).into_iter().for_each(
         |bug| {
             fen_sim::mutations::inject(*bug);

@@ -56,6 +56,35 @@ pub struct FieldError {
     pub reason: String,
 }
 
+/// A text that is not a valid integer or id. The message omits its subject, which the caller names.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum IntegerError {
+    /// The text is empty.
+    #[error("must be an integer, not an empty string")]
+    Empty,
+    /// The number has a minus sign.
+    #[error("must not be negative")]
+    Negative,
+    /// The text has a character that is not a decimal digit.
+    #[error("must be a decimal integer, not {}", quote_truncated(.text))]
+    NotDecimal {
+        /// The rejected text.
+        text: String,
+    },
+    /// The number is too large.
+    #[error("exceeds the maximum of {max}")]
+    TooLarge {
+        /// The maximum allowed.
+        max: u128,
+    },
+    /// An id starts with `0x` but is not a 128-bit hexadecimal number.
+    #[error("0x must be followed by 1 to 32 hexadecimal digits")]
+    InvalidHex,
+    /// An id has the layout of a UUID but a character that is not a hexadecimal digit.
+    #[error("is not a UUID")]
+    InvalidUuid,
+}
+
 /// Returns the fields of an object, rejecting duplicates.
 pub fn expect_object<'j, 'a>(
     json: &'j Json<'a>,
@@ -125,8 +154,10 @@ pub fn parse_integer<T: TryFrom<u128> + BoundedInteger>(
     json: &Json,
     path: &FieldPath,
 ) -> Result<T, FieldError> {
-    let value = parse_decimal_integer(number_text(json, path)?, path, T::MAX_VALUE)?;
-    T::try_from(value).map_err(|_| path.field_error(format!("exceeds the maximum of {}", T::MAX_VALUE)))
+    let max = T::MAX_VALUE;
+    parse_decimal_integer(number_text(json, path)?, max)
+        .and_then(|value| T::try_from(value).map_err(|_| IntegerError::TooLarge { max }))
+        .map_err(|error| path.field_error(error.to_string()))
 }
 
 /// Parses an amount in minor units: an integer, or `"max"` for 2^128 - 1.
@@ -141,23 +172,21 @@ pub fn parse_minor_units(json: &Json, path: &FieldPath) -> Result<u128, FieldErr
 
 /// Parses an id: an integer, a hexadecimal string (`0x...`) or a UUID string.
 pub fn id(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
-    let digits = number_text(json, path)?;
-    if let Some(hex) = digits.strip_prefix("0x") {
-        return parse_hex_digits(hex)
-            .ok_or_else(|| path.field_error("0x must be followed by 1 to 32 hexadecimal digits"));
-    }
-    if let Some(hex) = uuid_digits(digits) {
-        return parse_hex_digits(&hex).ok_or_else(|| path.field_error("is not a UUID"));
-    }
-    parse_decimal_integer(digits, path, u128::MAX)
+    parse_id(number_text(json, path)?).map_err(|error| path.field_error(error.to_string()))
 }
 
 /// Parses an id from plain text, such as a command-line argument or a configuration value.
 ///
 /// # Errors
-/// Returns an error message if `text` is not a valid id.
-pub fn parse_id(text: &str) -> Result<u128, String> {
-    id(&Json::Text(text.into()), &FieldPath::Root).map_err(|error| error.reason)
+/// Returns an error if `text` is not a valid id.
+pub fn parse_id(text: &str) -> Result<u128, IntegerError> {
+    if let Some(hex) = text.strip_prefix("0x") {
+        return parse_hex_digits(hex).ok_or(IntegerError::InvalidHex);
+    }
+    if let Some(hex) = uuid_digits(text) {
+        return parse_hex_digits(&hex).ok_or(IntegerError::InvalidUuid);
+    }
+    parse_decimal_integer(text, u128::MAX)
 }
 
 /// A type that can be parsed from a JSON field.
@@ -244,22 +273,22 @@ fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, Fiel
     }
 }
 
-fn parse_decimal_integer(digits: &str, path: &FieldPath, max: u128) -> Result<u128, FieldError> {
+fn parse_decimal_integer(digits: &str, max: u128) -> Result<u128, IntegerError> {
     if let Some(value) = decimal_value(digits).filter(|value| *value <= max) {
         return Ok(value);
     }
     if digits.is_empty() {
-        return Err(path.field_error("must be an integer, not an empty string"));
+        return Err(IntegerError::Empty);
     }
     if let Some(rest) = digits.strip_prefix('-')
         && rest.bytes().all(|byte| byte.is_ascii_digit())
     {
-        return Err(path.field_error("must not be negative"));
+        return Err(IntegerError::Negative);
     }
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(path.field_error(format!("must be a decimal integer, not {}", quote_truncated(digits))));
+        return Err(IntegerError::NotDecimal { text: digits.to_owned() });
     }
-    Err(path.field_error(format!("exceeds the maximum of {max}")))
+    Err(IntegerError::TooLarge { max })
 }
 
 /// Returns the value of one or more decimal digits, or `None` for other text or on overflow. Groups of 19 digits are

@@ -46,8 +46,8 @@ mod write;
 
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
-    FieldError, FieldPath, expect_list, expect_object, id, parse_boolean, parse_id, parse_integer,
-    parse_minor_units, parse_string, require_field, unknown_field,
+    FieldError, FieldPath, IntegerError, expect_list, expect_object, id, parse_boolean, parse_id,
+    parse_integer, parse_minor_units, parse_string, require_field, unknown_field,
 };
 pub use parse::{SyntaxError, parse, parse_request};
 

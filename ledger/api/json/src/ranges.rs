@@ -1,8 +1,38 @@
 //! Parses the range syntax used by searches on the command line and over REST: `LOW..HIGH` (inclusive),
 //! `LOW..`, `..HIGH`, or a single value.
 
-use crate::parse_id;
+use crate::{IntegerError, parse_id};
 use fen_ledger::search::Bounds;
+
+/// A text that is not a valid range.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum RangeError {
+    /// A bound is not a valid id.
+    #[error(transparent)]
+    InvalidId(#[from] IntegerError),
+    /// A bound is not an integer of the field's type.
+    #[error("{text:?} is not a valid integer for this field")]
+    InvalidInteger {
+        /// The rejected bound.
+        text: String,
+    },
+    /// The upper bound is below the lower bound.
+    #[error("{text}: the range ends before it starts; put the lower bound first")]
+    Reversed {
+        /// The rejected range.
+        text: String,
+    },
+}
+
+/// A name that is not one of a field's flags.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("unknown flag {name:?}; expected one of {}", known.join(", "))]
+pub struct UnknownFlagError {
+    /// The rejected name.
+    pub name: String,
+    /// The valid names.
+    pub known: Vec<&'static str>,
+}
 
 /// An integer type with a maximum value.
 pub trait UpperBounded {
@@ -23,13 +53,13 @@ fn parse_inclusive_range<T: PartialOrd + Copy>(
     text: &str,
     min: T,
     max: T,
-    parse_bound: impl Fn(&str) -> Result<T, String>,
-) -> Result<Bounds<T>, String> {
+    parse_bound: impl Fn(&str) -> Result<T, RangeError>,
+) -> Result<Bounds<T>, RangeError> {
     let Some((low, high)) = text.split_once("..") else { return parse_bound(text).map(Bounds::only) };
     let low = if low.is_empty() { min } else { parse_bound(low)? };
     let high = if high.is_empty() { max } else { parse_bound(high)? };
     if high < low {
-        return Err(format!("{text}: the range ends before it starts; put the lower bound first"));
+        return Err(RangeError::Reversed { text: text.to_owned() });
     }
     Ok((low..=high).into())
 }
@@ -38,20 +68,20 @@ fn parse_inclusive_range<T: PartialOrd + Copy>(
 ///
 /// # Errors
 /// Returns an error if a bound is not a valid id or the bounds are reversed.
-pub fn parse_id_range(text: &str) -> Result<Bounds<u128>, String> {
-    parse_inclusive_range(text, 0, u128::MAX, parse_id)
+pub fn parse_id_range(text: &str) -> Result<Bounds<u128>, RangeError> {
+    parse_inclusive_range(text, 0, u128::MAX, |id| Ok(parse_id(id)?))
 }
 
 /// Parses a range of integers.
 ///
 /// # Errors
 /// Returns an error if a bound is not a valid integer or the bounds are reversed.
-pub fn parse_integer_range<T>(text: &str) -> Result<Bounds<T>, String>
+pub fn parse_integer_range<T>(text: &str) -> Result<Bounds<T>, RangeError>
 where
     T: std::str::FromStr + UpperBounded + Default + PartialOrd + Copy,
 {
     parse_inclusive_range(text, T::default(), T::UPPER_BOUND, |number| {
-        number.parse().map_err(|_| format!("{number:?} is not a valid integer for this field"))
+        number.parse().map_err(|_| RangeError::InvalidInteger { text: number.to_owned() })
     })
 }
 
@@ -64,12 +94,12 @@ pub fn parse_flag_names<'a, T: Copy>(
     known: &[(&'static str, T)],
     empty: T,
     combine: impl Fn(T, T) -> T,
-) -> Result<T, String> {
+) -> Result<T, UnknownFlagError> {
     names.into_iter().try_fold(empty, |combined, name| {
         let flag = known.iter().find(|(known, _)| *known == name).map(|(_, flag)| *flag);
-        flag.map(|flag| combine(combined, flag)).ok_or_else(|| {
-            let known: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-            format!("unknown flag {name:?}; expected one of {}", known.join(", "))
+        flag.map(|flag| combine(combined, flag)).ok_or_else(|| UnknownFlagError {
+            name: name.to_owned(),
+            known: known.iter().map(|(name, _)| *name).collect(),
         })
     })
 }

@@ -5,13 +5,16 @@
 //! `camt.054`), because the end-of-day statement repeats them. Such items are skipped and listed separately.
 
 mod camt;
+mod error;
 mod mt940;
+
+pub use error::{BankStatementError, ContentError};
 
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use fen_terms::{Currency, Day};
 use std::collections::HashSet;
 use std::fmt;
-use std::io::Read as _;
+use std::io::{self, Read as _};
 
 /// An entry on the other bank's statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -207,12 +210,12 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
 /// Parses the statements in a file, in file order.
 ///
 /// # Errors
-/// Returns an error message that includes the position in the file.
-pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
+/// Returns an error that includes the position in the file.
+pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, BankStatementError> {
     if let Some(kind) = NotTextError::detect(bytes) {
-        return Err(kind.to_string());
+        return Err(BankStatementError::NotText(kind));
     }
-    let text = decode_text(bytes)?;
+    let text = decode_text(bytes).map_err(BankStatementError::Decode)?;
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     let statements = if content.starts_with('<') {
@@ -220,27 +223,17 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
     } else if mt940::is_message(content) {
         mt940::read(content)?
     } else {
-        return Err("not an account statement: supported formats are camt.053 (XML), MT940, and CSV with a \
-             mapping"
-            .to_owned());
+        return Err(BankStatementError::UnknownFormat);
     };
     if statements.is_empty() {
-        return Err("the file contains no statement".to_owned());
+        return Err(BankStatementError::NoStatement);
     }
     if statements.iter().all(BankStatement::is_interim) {
-        return Err(
-            "this is an interim report or a notification (MT942, camt.052, camt.054): its entries are \
-             repeated in the end-of-day statement; download that instead (MT940, camt.053)"
-                .to_owned(),
-        );
+        return Err(BankStatementError::InterimReport);
     }
     match statements.iter().find(|statement| !statement.adds_up()) {
         None => Ok(statements),
-        Some(unbalanced) => Err(format!(
-            "the entries of account {} do not add up to the difference between its opening and \
-             closing balances: the file is incomplete or was altered; download the statement again",
-            unbalanced.account
-        )),
+        Some(unbalanced) => Err(BankStatementError::Unbalanced { account: unbalanced.account.clone() }),
     }
 }
 
@@ -254,7 +247,7 @@ pub fn has_known_format(bytes: &[u8]) -> bool {
 
 /// Decodes a file. Amounts and references are ASCII in every encoding, so an undecodable character affects
 /// nothing but itself.
-fn decode_text(bytes: &[u8]) -> Result<String, String> {
+fn decode_text(bytes: &[u8]) -> io::Result<String> {
     let decode_as = |encoding| {
         let mut text = String::new();
         TextReader::new(bytes, Some(encoding)).read_to_string(&mut text).map(|_| text)
@@ -267,9 +260,7 @@ fn decode_text(bytes: &[u8]) -> Result<String, String> {
     let declared =
         declared.and_then(|rest| rest.split(['"', '\'']).next()).and_then(TextEncoding::from_label);
     match declared {
-        Some(encoding) if encoding != TextEncoding::UTF_8 => {
-            decode_as(encoding).map_err(|error| error.to_string())
-        }
+        Some(encoding) if encoding != TextEncoding::UTF_8 => decode_as(encoding),
         _ if head.contains('<') => Ok(String::from_utf8_lossy(bytes).into_owned()),
         _ => decode_as(TextEncoding::guess_from_bytes(bytes))
             .or_else(|_| Ok(String::from_utf8_lossy(bytes).into_owned())),
@@ -277,10 +268,10 @@ fn decode_text(bytes: &[u8]) -> Result<String, String> {
 }
 
 /// Parses a statement amount into minor units. A leading minus reverses the direction.
-fn parse_amount(text: &str, currency: Option<Currency>) -> Result<i128, String> {
+fn parse_amount(text: &str, currency: Option<Currency>) -> Result<i128, ContentError> {
     let decimals = currency.map_or(2, Currency::decimals);
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));
     let minor = fen_payments::values::parse_scaled_decimal(&digits.replace(',', "."), decimals);
-    let minor = minor.map_err(|problem| format!("the amount '{text}' {problem}"))?;
-    i128::try_from(minor).map(|minor| sign * minor).map_err(|_| format!("the amount '{text}' is too large"))
+    let minor = minor.map_err(|error| ContentError::InvalidAmount { text: text.to_owned(), error })?;
+    i128::try_from(minor).map(|minor| sign * minor).map_err(|_| ContentError::AmountTooLarge(text.to_owned()))
 }

@@ -7,9 +7,13 @@
 //! products.
 
 mod check;
+mod error;
+mod kind;
 mod read;
 
 pub use check::UnmappedSource;
+pub use error::{ChartAccountError, ChartError, MappingKey};
+pub use kind::AccountKind;
 
 use crate::balances::BalanceSource;
 use crate::sum::PostingSide;
@@ -19,83 +23,6 @@ use fen_book::loan::control::{Role, product_bits};
 use fen_book::receivables::DISCOUNT_INCOME_CODE;
 use fen_terms::Currency;
 use std::collections::BTreeMap;
-
-/// The type of a chart account.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum AccountKind {
-    /// Resources that the bank owns.
-    Asset,
-    /// Amounts that the bank owes.
-    Liability,
-    /// The owners' share.
-    Equity,
-    /// The bank's earnings.
-    Income,
-    /// The bank's costs.
-    Expense,
-}
-
-impl AccountKind {
-    /// All kinds, in the order of the financial statements.
-    pub const ALL: [Self; 5] = [Self::Asset, Self::Liability, Self::Equity, Self::Income, Self::Expense];
-
-    /// Returns the name used in files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Asset => "asset",
-            Self::Liability => "liability",
-            Self::Equity => "equity",
-            Self::Income => "income",
-            Self::Expense => "expense",
-        }
-    }
-
-    /// Returns whether this is an income statement account, which is closed at year end and is not on the
-    /// balance sheet.
-    pub const fn is_profit_and_loss(self) -> bool {
-        match self {
-            Self::Income | Self::Expense => true,
-            Self::Asset | Self::Liability | Self::Equity => false,
-        }
-    }
-
-    /// Returns whether the normal balance is a debit.
-    pub const fn is_debit(self) -> bool {
-        match self {
-            Self::Asset | Self::Expense => true,
-            Self::Liability | Self::Equity | Self::Income => false,
-        }
-    }
-
-    /// Returns the natural kind of a control account.
-    pub const fn for_role(role: Role) -> Self {
-        match role {
-            Role::Principal
-            | Role::InterestReceivable
-            | Role::FeeReceivable
-            | Role::PenaltyReceivable
-            | Role::Provision
-            | Role::Sold
-            | Role::Clearing
-            | Role::SubsidyReceivable
-            | Role::CompensationReceivable
-            | Role::InterestAccrued => Self::Asset,
-            Role::InterestIncome | Role::FeeIncome | Role::PenaltyIncome | Role::Recovery => Self::Income,
-            Role::Waived | Role::WrittenOff | Role::ProvisionExpense => Self::Expense,
-            Role::Suspense
-            | Role::Overpaid
-            | Role::Funder0
-            | Role::Funder1
-            | Role::Funder2
-            | Role::Funder3
-            | Role::Funder4
-            | Role::Funder5
-            | Role::Funder6
-            | Role::Funder7 => Self::Liability,
-        }
-    }
-}
 
 /// An account in the chart.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -179,7 +106,7 @@ impl Chart {
 
     /// Assigns an account for opposite-side balances to each chart account that may have them: the one it
     /// names or, for a liability, a generated one.
-    fn map_overdrawn(&mut self) -> Vec<String> {
+    fn map_overdrawn(&mut self) -> Vec<ChartError> {
         let mut errors = Vec::new();
         for index in 0..self.accounts.len() {
             let account = &self.accounts[index];
@@ -193,10 +120,10 @@ impl Chart {
                     Some((other, _)) if !self.accounts[other].kind.is_profit_and_loss() => {
                         self.overdrawn.insert(index, other);
                     }
-                    Some(_) | None => errors.push(format!(
-                        "line {}: overdrawn: '{number}' is not a balance sheet account",
-                        account.line
-                    )),
+                    Some(_) | None => {
+                        errors
+                            .push(ChartAccountError::InvalidOverdrawn(number.clone()).at_line(account.line));
+                    }
                 }
             } else if account.kind == AccountKind::Liability && !account.codes.is_empty() {
                 let name = format!("{}, overdrawn", account.name);
@@ -237,23 +164,19 @@ impl Chart {
         *code.expect("parsing ensures that retained earnings have a code")
     }
 
-    /// Indexes each code, role and product. Returns an error message for each duplicate mapping.
-    fn build_index(&mut self) -> Vec<String> {
+    /// Indexes each code, role and product. Returns an error for each duplicate mapping.
+    fn build_index(&mut self) -> Vec<ChartError> {
         let mut errors = Vec::new();
-        let mut report_duplicate = |subject: String, one: usize, other: usize| {
-            let [one, other] = [one, other].map(|index| &self.accounts[index]);
-            errors.push(format!(
-                "line {}: {subject} is already mapped to {} (line {}); remove it from one of the two \
-                 accounts",
-                other.line,
-                one.title(),
-                one.line
-            ));
+        let mut report_duplicate = |key: MappingKey, earlier: usize, later: usize| {
+            let [earlier, later] = [earlier, later].map(|index| &self.accounts[index]);
+            let error =
+                ChartAccountError::AlreadyMapped { key, other: earlier.title(), other_line: earlier.line };
+            errors.push(error.at_line(later.line));
         };
         for (index, account) in self.accounts.iter().enumerate() {
             for code in &account.codes {
                 if let Some(other) = self.codes.insert(*code, index) {
-                    report_duplicate(format!("code {code}"), other, index);
+                    report_duplicate(MappingKey::Code(*code), other, index);
                 }
             }
             for role in &account.roles {
@@ -262,9 +185,7 @@ impl Chart {
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
                     if let Some(other) = self.roles.insert((*role, product.map(product_bits)), index) {
-                        let product_suffix =
-                            product.map_or_else(String::new, |product| format!(" of product {product}"));
-                        report_duplicate(format!("role {}{product_suffix}", role.name()), other, index);
+                        report_duplicate(MappingKey::Role(*role, product), other, index);
                     }
                 }
             }

@@ -6,6 +6,10 @@
 //! might give the number of units, or if it has two rates for the same day. Arithmetic is exact. A value is
 //! rounded once, half to even; an amount paid to a customer is rounded down.
 
+mod error;
+
+pub use error::{RateRowError, RatesError, RatesFileError};
+
 use crate::error::AccountingError;
 use fen_messages::message;
 use fen_payments::rows::parse_date;
@@ -88,8 +92,7 @@ impl ExchangeRates {
     ///
     /// # Errors
     /// Returns all errors found, each with its line number.
-    pub fn parse(base_currency: Currency, bytes: &[u8]) -> Result<Self, Vec<String>> {
-        let single_error = |message: String| vec![message];
+    pub fn parse(base_currency: Currency, bytes: &[u8]) -> Result<Self, Vec<RatesError>> {
         let columns = ["currency", "rate", "per", "date"];
         let form = TableConfig {
             encoding: fen_tabular::TextEncoding::of_legacy_file(bytes),
@@ -97,18 +100,16 @@ impl ExchangeRates {
             allow_short_rows: true,
             ..TableConfig::default()
         };
-        let mut table = TableReader::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
+        let mut table = TableReader::open(bytes, &form).map_err(|error| vec![error.into()])?;
         let mut column_indexes = [None; 4];
         for (index, column) in column_indexes.iter_mut().zip(columns) {
-            *index = table.find_column(column).map_err(|error| single_error(error.to_string()))?;
+            *index = table.find_column(column).map_err(|error| vec![error.into()])?;
         }
         if column_indexes[2].is_none() {
             column_indexes[2] = units_column(bytes, &form, table.header());
         }
         let [Some(_), Some(_), _, _] = column_indexes else {
-            return Err(single_error(
-                "a rates table needs the columns currency and rate; per and date are optional".into(),
-            ));
+            return Err(vec![RatesError::MissingColumn]);
         };
         // If no rate reveals the decimal separator, assume a comma in a semicolon-delimited file.
         let default_separators =
@@ -119,32 +120,28 @@ impl ExchangeRates {
             unknown.into_iter().filter(|(column, _)| !column_indexes.contains(&Some(*column))).collect();
         let (mut rates, mut errors) = (Vec::<ExchangeRate>::new(), Vec::new());
         let mut lines: HashMap<(u32, Option<Day>), (ExchangeRate, u64)> = HashMap::new();
-        while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
+        while let Some(row) = table.next_row().map_err(|error| vec![error.into()])? {
+            let row_error = |error| RatesError::Row { line: row.line(), error };
             let may_be_units = |(column, _): &&(usize, String)| QUOTATION_UNITS.contains(&row.cell(*column));
             if let Some((column, name)) = unknown.iter().find(may_be_units) {
-                errors.push(format!(
-                    "line {}: the column '{name}' has {}: if this is the number of units the rate is \
-                     for, rename the column to `per`; otherwise remove it",
-                    row.line(),
-                    row.cell(*column)
-                ));
+                let (column, cell) = (name.clone(), row.cell(*column).to_owned());
+                errors.push(row_error(RateRowError::PossibleUnits { column, cell }));
             }
             let rate = match parse_rate_row(row, column_indexes, separators) {
                 Ok(rate) => rate,
-                Err(message) => {
-                    errors.push(format!("line {}: {message}", row.line()));
+                Err(error) => {
+                    errors.push(row_error(error));
                     continue;
                 }
             };
-            let (previous, line) =
+            let (previous, other_line) =
                 *lines.entry((rate.currency.number(), rate.on)).or_insert((rate, row.line()));
             if previous != rate {
-                let day = rate.on.map_or_else(String::new, |day| format!(" on {day}"));
-                errors.push(format!(
-                    "line {}: {} has another rate{day} on line {line}: keep only the correct one",
-                    row.line(),
-                    rate.currency
-                ));
+                errors.push(row_error(RateRowError::Conflict {
+                    currency: rate.currency,
+                    on: rate.on,
+                    other_line,
+                }));
             }
             rates.push(rate);
         }
@@ -154,10 +151,10 @@ impl ExchangeRates {
     /// Reads and parses a rates file.
     ///
     /// # Errors
-    /// Returns an error message if the file cannot be read or is invalid.
-    pub fn read(base_currency: Currency, path: &Path) -> Result<Self, String> {
-        let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-        Self::parse(base_currency, &bytes).map_err(|errors| errors.join("\n"))
+    /// Returns an error if the file cannot be read or is invalid.
+    pub fn read(base_currency: Currency, path: &Path) -> Result<Self, RatesFileError> {
+        let bytes = std::fs::read(path).map_err(RatesFileError::Read)?;
+        Self::parse(base_currency, &bytes).map_err(RatesFileError::Invalid)
     }
 
     /// Returns the bank's base currency.
@@ -272,14 +269,14 @@ fn detect_separators(
     bytes: &[u8],
     form: &TableConfig,
     column: Option<usize>,
-) -> Result<Option<Separators>, Vec<String>> {
+) -> Result<Option<Separators>, Vec<RatesError>> {
     let (Ok(mut table), Some(column)) = (TableReader::open(bytes, form), column) else { return Ok(None) };
     let mut seen = SeparatorDetector::default();
     while let Ok(Some(row)) = table.next_row() {
         seen.observe(row.cell(column));
     }
     seen.separators().map_err(|[point, comma]| {
-        vec![format!("some rates have a decimal point ('{point}') and others a decimal comma ('{comma}')")]
+        vec![RatesError::MixedSeparators { point: point.to_owned(), comma: comma.to_owned() }]
     })
 }
 
@@ -287,23 +284,22 @@ fn parse_rate_row(
     row: TableRow<'_>,
     column_indexes: [Option<usize>; 4],
     separators: Separators,
-) -> Result<ExchangeRate, String> {
+) -> Result<ExchangeRate, RateRowError> {
     let [currency, cost, per, date] =
         column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
     let currency = Currency::from_code(&canonical_name(currency).to_uppercase())
-        .ok_or_else(|| format!("'{currency}' is not an ISO 4217 code such as USD"))?;
+        .ok_or_else(|| RateRowError::UnknownCurrency(currency.to_owned()))?;
     let form =
         AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::with_decimals(RATE_DECIMALS) };
-    let cost = form.read(cost).map_err(|error| format!("{error}; {}", error.help()))?;
-    let cost =
-        u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or("a rate must be greater than zero")?;
+    let cost = form.read(cost).map_err(RateRowError::InvalidRate)?;
+    let cost = u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or(RateRowError::NotPositive)?;
     let digits = parse_formatted_integer(per).map_or(per.into(), |(digits, _)| digits);
     let per = if per.is_empty() { Some(1) } else { digits.parse().ok().filter(|per| *per > 0) };
-    let per = per.ok_or("`per` must be a whole number of units, such as 100")?;
+    let per = per.ok_or(RateRowError::InvalidUnits)?;
     let on = if date.is_empty() {
         None
     } else {
-        Some(parse_date(date).ok_or_else(|| format!("invalid date '{date}': use YYYY-MM-DD"))?)
+        Some(parse_date(date).ok_or_else(|| RateRowError::InvalidDate(date.to_owned()))?)
     };
     Ok(ExchangeRate { currency, on, cost, per })
 }
@@ -349,7 +345,7 @@ mod tests {
         let errors =
             ExchangeRates::parse(base_currency, b"currency,rate\nUSX,7\nUSD,-7\nUSD,0\n").unwrap_err();
         assert_eq!(errors.len(), 3, "{errors:?}");
-        assert!(errors[0].starts_with("line 2: 'USX'"), "{errors:?}");
+        assert!(errors[0].to_string().starts_with("line 2: 'USX'"), "{errors:?}");
     }
 
     #[test]
@@ -362,7 +358,7 @@ mod tests {
         }
         let errors =
             ExchangeRates::parse(base_currency, b"currency,rate,lot,note\nUSD,710.54,100,x\n").unwrap_err();
-        assert!(errors[0].starts_with("line 2: the column 'lot' has 100"), "{errors:?}");
+        assert!(errors[0].to_string().starts_with("line 2: the column 'lot' has 100"), "{errors:?}");
     }
 
     #[test]
@@ -370,6 +366,7 @@ mod tests {
         let base_currency = Currency::from_code("CNY").unwrap();
         let errors =
             ExchangeRates::parse(base_currency, b"currency,rate\nUSD,7.1054\nUSD,7.2054\n").unwrap_err();
+        let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
         assert_eq!(errors, ["line 3: USD has another rate on line 2: keep only the correct one"]);
         let twice = "currency,rate,date\nUSD,7.1,2026-12-30\nUSD,7.10,2026-12-30\nUSD,7.2,2026-12-31\n";
         assert!(

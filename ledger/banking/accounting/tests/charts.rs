@@ -10,7 +10,11 @@ const HEAD: &str = "name = \"x\"\ncurrency = \"CNY\"\nretained_earnings = \"3\"\
 const RETAINED: &str = "[[account]]\nnumber = \"3\"\nname = \"earnings\"\nkind = \"equity\"\ncodes = [3]\n";
 
 fn errors(accounts: &str) -> Vec<String> {
-    Chart::parse(&format!("{HEAD}{RETAINED}{accounts}")).unwrap_err()
+    Chart::parse(&format!("{HEAD}{RETAINED}{accounts}"))
+        .unwrap_err()
+        .iter()
+        .map(ToString::to_string)
+        .collect()
 }
 
 #[test]
@@ -88,7 +92,7 @@ fn chart_parses_from_csv() {
     assert_eq!(chart.accounts[1].title(), "1 Cash (south)");
     assert_eq!(chart.accounts[2].products, [101, 102]);
     let errors = Chart::parse_csv("ours", b"number,name,kind,codes\n1,Cash,money,1\n").unwrap_err();
-    assert!(errors[0].starts_with("line 2: 'money' is not an account kind"), "{errors:?}");
+    assert!(errors[0].to_string().starts_with("line 2: 'money' is not an account kind"), "{errors:?}");
 }
 
 #[test]

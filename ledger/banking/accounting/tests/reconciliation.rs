@@ -62,7 +62,7 @@ fn mt940_and_camt_parse_identically() {
 #[test]
 fn incomplete_statement_is_rejected() {
     let truncated = MT940.replace(":61:261203D40,00NCHGNONREF\n", "");
-    let truncated = read(truncated.as_bytes()).unwrap_err();
+    let truncated = read(truncated.as_bytes()).unwrap_err().to_string();
     assert!(
         truncated.contains("do not add up to the difference between its opening and closing balances"),
         "{truncated}"
@@ -74,7 +74,7 @@ fn incomplete_statement_is_rejected() {
         ("<Document><Stmt><Ntry></Ntry></Stmt></Document>", "entry has no amount"),
         ("<Document></Document>", "the file contains no statement"),
     ] {
-        let error = read(text.as_bytes()).unwrap_err();
+        let error = read(text.as_bytes()).unwrap_err().to_string();
         assert!(error.contains(expected), "{text}: {error}");
     }
 }

@@ -1,7 +1,7 @@
 //! Bank statement formats as found in practice: small samples of each variant, with the expected result.
 
 use crate::bank::day;
-use fen_accounting::bank_statement::{BankStatement, NotBooked, last_balance, read};
+use fen_accounting::bank_statement::{BankStatement, BankStatementError, NotBooked, last_balance, read};
 
 /// Returns the booking date and the amount in minor units of each entry, per statement.
 fn entries(file: &str) -> Vec<Vec<(String, i128)>> {
@@ -100,7 +100,7 @@ fn headers_and_trailers_around_messages_are_skipped() {
 #[test]
 fn interim_and_expected_entries_are_excluded_with_reason() {
     let interim = ":20:INTERIM\n:25:1\n:28C:3/1\n:34F:EURD0,00\n:34F:EURC0,00\n:13D:2603021730+0000\n:61:2603020302D0,42NCHGNONREF\n:86:FEE\n:90D:1EUR0,42\n:90C:0EUR0,00\n";
-    let error = read(interim.as_bytes()).unwrap_err();
+    let error = read(interim.as_bytes()).unwrap_err().to_string();
     assert!(error.contains("interim report") && error.contains("MT940"), "{error}");
     let both = format!(
         "{interim}-\n{}",
@@ -230,10 +230,7 @@ fn camt_multiple_documents_and_other_message_types_are_handled() {
             .replace("BkToCstmrStmt", message)
             .replace("<Stmt>", &format!("<{part}>"))
             .replace("</Stmt>", &format!("</{part}>"));
-        assert!(
-            read(other.as_bytes()).unwrap_err().contains("interim report or a notification"),
-            "{message}"
-        );
+        assert!(matches!(read(other.as_bytes()), Err(BankStatementError::InterimReport)), "{message}");
     }
     // A character in another encoding corrupts only that character.
     let mut bytes = statement(

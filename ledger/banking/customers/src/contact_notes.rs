@@ -28,14 +28,35 @@ pub struct ContactNote {
     pub text: String,
 }
 
+/// The reason why a note is invalid. The message follows the name of the [field](Self::field).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum ContactNoteError {
+    /// The author's name is too long.
+    #[error("is longer than {AUTHOR_BYTES_MAX} bytes")]
+    AuthorTooLong,
+    /// The text is empty or too long.
+    #[error("must be 1 to {TEXT_BYTES_MAX} bytes")]
+    InvalidTextLength,
+}
+
+impl ContactNoteError {
+    /// Returns the name of the invalid field.
+    pub const fn field(self) -> &'static str {
+        match self {
+            Self::AuthorTooLong => "author",
+            Self::InvalidTextLength => "text",
+        }
+    }
+}
+
 impl ContactNote {
-    /// Returns the first invalid field and the reason, if there is one.
-    pub fn validation_error(&self) -> Option<(&'static str, String)> {
+    /// Returns the error of the first invalid field, if there is one.
+    pub fn validation_error(&self) -> Option<ContactNoteError> {
         if self.author.len() > AUTHOR_BYTES_MAX {
-            return Some(("author", format!("is longer than {AUTHOR_BYTES_MAX} bytes")));
+            return Some(ContactNoteError::AuthorTooLong);
         }
         let is_valid = (1..=TEXT_BYTES_MAX).contains(&sanitize(&self.text).len());
-        (!is_valid).then(|| ("text", format!("must be 1 to {TEXT_BYTES_MAX} bytes")))
+        (!is_valid).then_some(ContactNoteError::InvalidTextLength)
     }
 
     /// Returns the note as REST and `--json` show it.

@@ -52,6 +52,17 @@ impl DetailField {
     }
 }
 
+/// The reason why a customer's details cannot be stored. It names the field and never contains its value.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum DetailError {
+    /// No field has this name.
+    #[error("{0}: unknown customer field")]
+    UnknownField(String),
+    /// The value of this field is too long.
+    #[error("{0}: the text is longer than {TEXT_BYTES_MAX} bytes")]
+    TooLong(String),
+}
+
 /// The stored details of one customer, or an update to them, in which an empty value removes the field.
 /// Fields added by a later release are preserved.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,8 +94,8 @@ impl CustomerDetails {
         self.0.is_empty()
     }
 
-    /// Returns a message describing the first invalid field, if any.
-    pub fn validation_error(&self) -> Option<String> {
+    /// Returns the error of the first invalid field, if any.
+    pub fn validation_error(&self) -> Option<DetailError> {
         let is_known = |name: &str| {
             let note_id = name.strip_prefix(CONTACT_NOTE_PREFIX);
             DetailField::ALL.iter().any(|field| field.name() == name)
@@ -92,10 +103,9 @@ impl CustomerDetails {
         };
         self.0.iter().find_map(|(name, text)| {
             if !is_known(name) {
-                return Some(format!("{name}: unknown customer field"));
+                return Some(DetailError::UnknownField(name.clone()));
             }
-            (text.len() > TEXT_BYTES_MAX)
-                .then(|| format!("{name}: the text is longer than {TEXT_BYTES_MAX} bytes"))
+            (text.len() > TEXT_BYTES_MAX).then(|| DetailError::TooLong(name.clone()))
         })
     }
 

@@ -7,12 +7,15 @@
 //! name, or if a spreadsheet has rounded its identity number.
 
 mod columns;
+mod error;
+
+pub use error::{HeaderError, RowError};
 
 use crate::details::{CustomerDetails, DetailField};
 use columns::{CustomerColumn, KNOWN_COLUMN_NAMES};
 use fen_tabular::{
-    IntegerFormat, TableConfig, TableError, TableReader, TextEncoding, canonical_name,
-    is_scientific_notation, parse_formatted_integer, strip_leading_zeros,
+    IntegerFormat, TableConfig, TableReader, TextEncoding, canonical_name, is_scientific_notation,
+    parse_formatted_integer, strip_leading_zeros,
 };
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -47,8 +50,8 @@ impl<R: Read> CustomerImport<R> {
     /// Reads the header and identifies the columns.
     ///
     /// # Errors
-    /// Returns an error message if a required column is missing or the file cannot be read.
-    pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, String> {
+    /// Returns an error if a required column is missing or the file cannot be read.
+    pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, HeaderError> {
         let names = KNOWN_COLUMN_NAMES.iter().flat_map(|(_, names)| names.iter());
         let names = names.flat_map(|name| [(*name).to_owned(), column_key(name)]);
         let form = TableConfig {
@@ -57,8 +60,7 @@ impl<R: Read> CustomerImport<R> {
             allow_short_rows: true,
             ..TableConfig::default()
         };
-        let table = TableReader::open(reader, &form)
-            .map_err(|error| format!("line {}: {}", error.line(), error_message(&error)))?;
+        let table = TableReader::open(reader, &form).map_err(HeaderError::Table)?;
         let header: Vec<String> = table.header().iter().map(|name| column_key(name)).collect();
         let column_indices = |name: &&str| {
             let key = column_key(name);
@@ -79,12 +81,8 @@ impl<R: Read> CustomerImport<R> {
             }
             columns.extend(indices.into_iter().map(|column_index| (column_index, *column)));
         }
-        let present_columns = table.header().join(", ");
-        let missing = |description: &str, names: &str| {
-            Err(format!("no column for {description}: name one {names}; the file has: {present_columns}"))
-        };
         let Some(number) = number else {
-            return missing("the customer's number", "'customer number' or '客户号'");
+            return Err(HeaderError::NoNumberColumn(table.header().to_vec()));
         };
         let is_name = |column: &CustomerColumn| {
             matches!(
@@ -93,7 +91,7 @@ impl<R: Read> CustomerImport<R> {
             )
         };
         if !columns.iter().any(|(_, column)| is_name(column)) {
-            return missing("names", "'name' or '姓名'");
+            return Err(HeaderError::NoNameColumn(table.header().to_vec()));
         }
         let is_unknown = |column_index: &usize| {
             *column_index != number
@@ -117,14 +115,14 @@ impl<R: Read> CustomerImport<R> {
     /// Returns the next customer, or `None` at the end of the file.
     ///
     /// # Errors
-    /// Returns the line number and a message if the row is invalid. The next call continues with the
+    /// Returns the line number and the cause if the row is invalid. The next call continues with the
     /// following row, if it can be read.
-    pub fn next_row(&mut self) -> Result<Option<ImportedRow>, (u64, String)> {
-        let row = self.table.next_row().map_err(|error| (error.line(), row_error_message(&error)))?;
+    pub fn next_row(&mut self) -> Result<Option<ImportedRow>, (u64, RowError)> {
+        let row = self.table.next_row().map_err(|error| (error.line(), RowError::Table(error)))?;
         let Some(row) = row else { return Ok(None) };
         let filled = self.unnamed.extract_if(.., |index| !row.cell(*index).is_empty());
         self.unknown.extend(filled.map(|index| format!("#{}", index + 1)));
-        let row_error = |message: String| (row.line(), message);
+        let row_error = |error: RowError| (row.line(), error);
         let customer = parse_customer_number(row.cell(self.number)).map_err(row_error)?;
         let mut details = CustomerDetails::default();
         let mut further_names: Vec<String> = Vec::new();
@@ -142,10 +140,7 @@ impl<R: Read> CustomerImport<R> {
                 .filter(|(_, cell)| !cell.is_empty())
                 .collect();
             if let Some((_, cell)) = cells.iter().find(|(_, cell)| is_scientific_notation(cell)) {
-                return Err(row_error(format!(
-                    "{}: '{cell}' was truncated by a spreadsheet: save the column as text",
-                    field.name()
-                )));
+                return Err(row_error(RowError::TruncatedField { field, cell: (*cell).to_owned() }));
             }
             let text = if field == DetailField::Name {
                 let mut names = distinct_row_names(&cells, &self.columns).into_iter();
@@ -164,16 +159,16 @@ impl<R: Read> CustomerImport<R> {
             }
         }
         if let Some(error) = details.validation_error() {
-            return Err(row_error(error));
+            return Err(row_error(RowError::Details(error)));
         }
         let name = details.get(DetailField::Name);
         if !name.is_empty() {
             let mut hash = DefaultHasher::new();
             canonical_name(name).hash(&mut hash);
             let hash = hash.finish();
-            let (previous_hash, line) = *self.names.entry(customer).or_insert((hash, row.line()));
+            let (previous_hash, other_line) = *self.names.entry(customer).or_insert((hash, row.line()));
             if previous_hash != hash {
-                return Err(row_error(format!("customer {customer} has a different name on line {line}")));
+                return Err(row_error(RowError::ConflictingName { customer, other_line }));
             }
         }
         Ok(Some(ImportedRow { line: row.line(), customer, details }))
@@ -184,33 +179,6 @@ impl<R: Read> CustomerImport<R> {
 /// `e-mail`.
 fn column_key(name: &str) -> String {
     canonical_name(name).chars().filter(|character| character.is_alphanumeric()).collect()
-}
-
-/// Describes an error in a row, and says if it also ends the import.
-fn row_error_message(error: &TableError) -> String {
-    let message = error_message(error);
-    match error {
-        TableError::Columns { .. } | TableError::Truncated { .. } => message,
-        TableError::Encoding(_) | TableError::TooLong { .. } | TableError::Unreadable { .. } => {
-            format!("{message} (the rest of the file was not read)")
-        }
-    }
-}
-
-fn error_message(error: &TableError) -> String {
-    match error {
-        TableError::Encoding(error) => {
-            let likely = error.likely;
-            format!(
-                "the file is not valid {}; it looks like {likely}: use --encoding {likely}",
-                error.encoding
-            )
-        }
-        TableError::Columns { .. }
-        | TableError::Truncated { .. }
-        | TableError::TooLong { .. }
-        | TableError::Unreadable { .. } => error.message(),
-    }
 }
 
 /// Returns the distinct names in a row, the main one first.
@@ -278,7 +246,7 @@ const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 /// # Errors
 /// Returns an error if a spreadsheet has rounded a number. Numbers with fewer than 18 digits are not checked,
 /// because too many valid ones end in zeros.
-fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
+fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, RowError> {
     let plain = |(_, cell): &(CustomerColumn, &str)| match parse_formatted_integer(cell) {
         Some((digits, IntegerFormat::WithDecimals)) => digits.into_owned(),
         Some((_, IntegerFormat::Grouped(_))) | None => (*cell).to_owned(),
@@ -292,11 +260,9 @@ fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, St
             && !is_identity_card(number)
     };
     match numbers.iter().find(is_rounded) {
-        Some(number) => Err(format!(
-            "identity: '{number}' ends in zeros after the {SPREADSHEET_PRECISION_DIGITS}th digit and \
-             was probably rounded by a spreadsheet: save the column as text and copy the numbers \
-             from their source again"
-        )),
+        Some(number) => {
+            Err(RowError::RoundedIdentity { number: number.clone(), precision: SPREADSHEET_PRECISION_DIGITS })
+        }
         None => Ok(numbers.join(", ")),
     }
 }
@@ -315,16 +281,16 @@ fn narrow_digit(character: char) -> char {
 }
 
 /// Parses a customer number, accepting the formats that programs and spreadsheets produce.
-fn parse_customer_number(cell: &str) -> Result<u64, String> {
+fn parse_customer_number(cell: &str) -> Result<u64, RowError> {
     if is_scientific_notation(cell) {
-        return Err(format!("'{cell}' was truncated by a spreadsheet: save the column as text"));
+        return Err(RowError::TruncatedNumber(cell.to_owned()));
     }
     // Chinese and Japanese input methods type full-width digits.
     let narrow: String = cell.chars().map(narrow_digit).collect();
     let plain = parse_formatted_integer(&narrow).map_or(narrow.as_str().into(), |(digits, _)| digits);
     let digits = strip_leading_zeros(&plain).unwrap_or(&plain);
     let number = digits.parse().ok().filter(|number| *number > 0);
-    number.ok_or_else(|| format!("'{cell}' is not a valid customer number"))
+    number.ok_or_else(|| RowError::InvalidNumber(cell.to_owned()))
 }
 
 #[cfg(test)]
@@ -347,7 +313,7 @@ mod tests {
                         details.get(DetailField::Identity)
                     ));
                 }
-                Err((line, message)) => rows.push(format!("line {line}: {message}")),
+                Err((line, error)) => rows.push(format!("line {line}: {error}")),
             }
         }
     }
@@ -396,16 +362,16 @@ mod tests {
         assert_eq!(results[1], "line 3: 'x' is not a valid customer number");
         assert!(results[2].starts_with("line 4: identity: '4.40301E+17' was truncated"), "{results:?}");
         assert_eq!(results[3..], ["8 D |  | 1", "line 6: '0' is not a valid customer number"]);
-        let missing = CustomerImport::open(&b"a,b\n1,2\n"[..], None).err().unwrap();
+        let missing = CustomerImport::open(&b"a,b\n1,2\n"[..], None).err().unwrap().to_string();
         assert!(
             missing.contains("customer's number") && missing.ends_with("the file has: a, b"),
             "{missing}"
         );
-        let nameless = CustomerImport::open(&b"customer,phone\n1,2\n"[..], None).err().unwrap();
+        let nameless = CustomerImport::open(&b"customer,phone\n1,2\n"[..], None).err().unwrap().to_string();
         assert!(nameless.contains("no column for names"), "{nameless}");
         let mut other = CustomerImport::open(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
-        let (line, message) = other.next_row().unwrap_err();
-        assert!(line == 2 && message.contains("--encoding windows-1252"), "{message}");
+        let (line, error) = other.next_row().unwrap_err();
+        assert!(line == 2 && error.to_string().contains("--encoding windows-1252"), "{error}");
         assert_eq!(other.next_row(), Ok(None), "no rows follow an encoding error");
     }
 

@@ -34,12 +34,12 @@ mod sealed;
 mod search;
 mod store;
 
-pub use contact_notes::ContactNote;
-pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailField};
-pub use import::{CustomerImport, ImportedRow};
+pub use contact_notes::{ContactNote, ContactNoteError};
+pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailError, DetailField};
+pub use import::{CustomerImport, HeaderError, ImportedRow, RowError};
 pub use request::{
     ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, FoundCustomer,
-    export_bucket, text_key,
+    TooManyCustomersError, export_bucket, text_key,
 };
 pub use sealed::{EntryKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 pub use search::SearchIndex;

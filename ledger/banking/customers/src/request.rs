@@ -115,16 +115,23 @@ pub struct EntryPage {
     pub next: Option<usize>,
 }
 
+/// The error for a request with too many customers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{count} customers; at most {CUSTOMERS_MAX} are allowed in one request")]
+pub struct TooManyCustomersError {
+    /// The number of customers in the request.
+    pub count: usize,
+}
+
 impl CustomerRequest {
-    /// Validates the request as a whole. Returns an error message if it is invalid.
-    pub fn validation_error(&self) -> Option<String> {
+    /// Validates the request as a whole. Returns an error if it is invalid.
+    pub fn validation_error(&self) -> Option<TooManyCustomersError> {
         let count = match self {
             Self::Names(numbers) | Self::Purposes(numbers) => numbers.len(),
             Self::Change(changes) => changes.len(),
             Self::Find { .. } | Self::Read(_) | Self::Erase(_) | Self::Explain { .. } | Self::Copy(_) => 0,
         };
-        (count > CUSTOMERS_MAX)
-            .then(|| format!("{count} customers; at most {CUSTOMERS_MAX} are allowed in one request"))
+        (count > CUSTOMERS_MAX).then_some(TooManyCustomersError { count })
     }
 }
 

@@ -26,8 +26,8 @@ pub struct CustomerStore {
     payments: EntryStore,
 }
 
-fn invalid_input(reason: String) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, reason)
+fn invalid_input(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidInput, error)
 }
 
 /// Builds the entry for a payment's purpose and payer.
@@ -180,7 +180,7 @@ impl CustomerStore {
 impl CustomerFile for CustomerStore {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         if let Some(error) = request.validation_error() {
-            return Err(ConnectionError::invalid_request(error));
+            return Err(ConnectionError::invalid_request(error.to_string()));
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let result = self

@@ -1,6 +1,7 @@
 //! The customer accounts that a file refers to.
 
 use crate::error::ImportError;
+use crate::row_error::RowError;
 use crate::target::ImportTarget;
 use fen_book::{AccountId, EVENTS_MAX};
 use fen_tabular::{is_total_label, pad_with_zeros, parse_formatted_integer, strip_leading_zeros};
@@ -154,15 +155,11 @@ impl ImportedAccounts {
         &mut self,
         name: &str,
         ledger: u32,
-        ids: impl FnOnce() -> Result<(u128, Vec<u128>), String>,
-    ) -> Result<u32, String> {
+        ids: impl FnOnce() -> Result<(u128, Vec<u128>), RowError>,
+    ) -> Result<u32, RowError> {
         let check_ledger = |index: u32| {
             let existing_ledger = self.get(index).ledger;
-            let other = || {
-                format!(
-                    "account '{name}' is in ledger {existing_ledger} in an earlier row, but in {ledger} here"
-                )
-            };
+            let other = || RowError::LedgerConflict { name: name.to_owned(), existing_ledger, ledger };
             if existing_ledger == ledger { Ok(index) } else { Err(other()) }
         };
         if let Some(index) = self.by_name.get(name) {
@@ -177,14 +174,10 @@ impl ImportedAccounts {
         let digits = strip_leading_zeros(name).unwrap_or(name);
         let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
         if let Some(other) = self.numbers.get(digits).filter(|_| is_number).map(|other| self.get(*other)) {
-            return Err(format!(
-                "account '{name}' also appears as '{}': a spreadsheet has stripped leading zeros; \
-                 import the bank's original files, or save the column as text",
-                other.name
-            ));
+            return Err(RowError::StrippedZeros { name: name.to_owned(), other: other.name.to_string() });
         }
         let account = NamedAccount { name: name.into(), id, former_ids: former, ledger };
-        let index = u32::try_from(self.list.len()).map_err(|_| "too many accounts in one file".to_owned())?;
+        let index = u32::try_from(self.list.len()).map_err(|_| RowError::TooManyAccounts)?;
         self.list.push(account);
         self.by_name.insert(name.into(), index);
         self.by_id.insert(id, index);

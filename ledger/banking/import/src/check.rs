@@ -273,7 +273,7 @@ impl FirstPass {
     fn record_bad_row(&mut self, row: &BadRow) {
         self.bad_count += 1;
         if self.bad.len() < BAD_ROWS_LISTED_MAX {
-            self.bad.push(format!("  line {}: {}", row.line, row.message));
+            self.bad.push(format!("  line {}: {}", row.line, row.error));
         }
     }
 

@@ -1,9 +1,29 @@
 //! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
 use crate::mapping::{ColumnRef, Mapping, RowCondition};
-use fen_tabular::{TableReader, TableRow, canonical_name};
+use fen_tabular::{AmbiguousColumnError, TableReader, TableRow, canonical_name};
 use std::borrow::Cow;
 use std::io::Read;
+
+/// A mapping key whose column cannot be found in the file.
+#[derive(Debug, thiserror::Error)]
+#[error("{key}: {error}")]
+pub(super) struct UnresolvedColumnError {
+    key: &'static str,
+    error: ColumnError,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ColumnError {
+    #[error("column numbers start at 1")]
+    ZeroNumber,
+    #[error("there is no column {0}")]
+    NotFound(ColumnRef),
+    #[error("{0} is a name, but the file has no header")]
+    NoHeader(ColumnRef),
+    #[error(transparent)]
+    Ambiguous(AmbiguousColumnError),
+}
 
 /// The resolved column indexes and rules.
 pub(super) struct ColumnIndexes {
@@ -119,14 +139,16 @@ impl ColumnIndexes {
     pub(super) fn resolve_columns<R: Read>(
         mapping: &Mapping,
         table: &TableReader<R>,
-    ) -> Result<Self, String> {
-        let resolve = |key: &str, column: &ColumnRef| {
-            column_index(table, column).map_err(|message| format!("{key}: {message}"))
+    ) -> Result<Self, UnresolvedColumnError> {
+        let resolve = |key: &'static str, column: &ColumnRef| {
+            column_index(table, column).map_err(|error| UnresolvedColumnError { key, error })
         };
-        let resolve_optional = |key: &str, column: &Option<ColumnRef>| {
+        let resolve_optional = |key: &'static str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
         };
-        let rules = |key: &str, rule_conditions: Vec<&RowCondition>| -> Result<RuleMatcher, String> {
+        let rules = |key: &'static str,
+                     rule_conditions: Vec<&RowCondition>|
+         -> Result<RuleMatcher, UnresolvedColumnError> {
             let mut found = Vec::new();
             for when in rule_conditions {
                 let columns = when.iter().map(|(name, values)| {
@@ -134,7 +156,7 @@ impl ColumnIndexes {
                         name.parse().map_or_else(|_| ColumnRef::Name(name.clone()), ColumnRef::Number);
                     resolve(key, &column).map(|index| (index, AcceptedValues::new(values)))
                 });
-                found.push(columns.collect::<Result<Vec<_>, String>>()?);
+                found.push(columns.collect::<Result<Vec<_>, _>>()?);
             }
             Ok(RuleMatcher::new(found))
         };
@@ -178,17 +200,17 @@ impl ColumnIndexes {
 }
 
 /// Returns the index of a column.
-fn column_index<R: Read>(table: &TableReader<R>, column: &ColumnRef) -> Result<usize, String> {
+fn column_index<R: Read>(table: &TableReader<R>, column: &ColumnRef) -> Result<usize, ColumnError> {
     let width = table.header().len();
     match column {
-        ColumnRef::Number(0) => Err("column numbers start at 1".into()),
+        ColumnRef::Number(0) => Err(ColumnError::ZeroNumber),
         ColumnRef::Number(number) if width == 0 || *number <= width => Ok(number - 1),
-        ColumnRef::Number(number) => Err(format!("there is no column {number}")),
-        ColumnRef::Name(_) if width == 0 => Err(format!("{column} is a name, but the file has no header")),
+        ColumnRef::Number(_) => Err(ColumnError::NotFound(column.clone())),
+        ColumnRef::Name(_) if width == 0 => Err(ColumnError::NoHeader(column.clone())),
         ColumnRef::Name(name) => match table.find_column(name) {
             Ok(Some(index)) => Ok(index),
-            Ok(None) => Err(format!("there is no column {column}")),
-            Err(error) => Err(error.to_string()),
+            Ok(None) => Err(ColumnError::NotFound(column.clone())),
+            Err(error) => Err(ColumnError::Ambiguous(error)),
         },
     }
 }

@@ -1,30 +1,43 @@
 //! Parses dates in a mapping's format, including the variants that spreadsheets produce for the same day.
 
 use fen_payments::rows::parse_serial_date;
+use fen_terms::Day;
 use jiff::civil::Date;
+
+/// The reason why a text is not a usable date.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum DateError {
+    #[error("invalid date '{text}': the mapping's date.format is {format}")]
+    Malformed { text: String, format: String },
+    #[error(
+        "'{text}' is a spreadsheet's serial number for {day}: format the column as a date in the spreadsheet"
+    )]
+    SerialNumber { text: String, day: Day },
+    #[error("'{0}' has a two-digit year: use %y instead of %Y in date.format")]
+    TwoDigitYear(String),
+    #[error("{0} is before 1970-01-02, the earliest supported date")]
+    TooEarly(Date),
+    #[error("'{0}' is not a date from {min} to {max} like 2026-03-02", min = Day::MIN, max = Day::MAX)]
+    OutOfRange(String),
+}
 
 /// Parses a date into the number of days since 1970-01-01.
 ///
 /// A time after the date is ignored. If the format starts with the year, as `%Y-%m-%d` does, `2025/03/04` and
 /// `2025年3月4日` are unambiguous and accepted. Otherwise, a different separator may imply a different field
 /// order.
-pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
+pub(super) fn read_date(text: &str, format: &str) -> Result<u32, DateError> {
     let invalid = || match parse_serial_date(text) {
-        Some(day) => {
-            format!(
-                "'{text}' is a spreadsheet's serial number for {day}: format the column as a date in the \
-                 spreadsheet"
-            )
-        }
-        None => format!("invalid date '{text}': the mapping's date.format is {format}"),
+        Some(day) => DateError::SerialNumber { text: text.to_owned(), day },
+        None => DateError::Malformed { text: text.to_owned(), format: format.to_owned() },
     };
     let date = parse(text, format).ok_or_else(invalid)?;
     if (0..100).contains(&date.year()) {
-        return Err(format!("'{text}' has a two-digit year: use %y instead of %Y in date.format"));
+        return Err(DateError::TwoDigitYear(text.to_owned()));
     }
     let days = date.duration_since(Date::constant(1970, 1, 1)).as_hours() / 24;
     let day = u32::try_from(days).ok().filter(|days| *days > 0);
-    day.ok_or_else(|| format!("{date} is before 1970-01-02, the earliest supported date"))
+    day.ok_or(DateError::TooEarly(date))
 }
 
 /// Returns the date in the format's canonical spelling, or `None` if it includes a time of day, which may
@@ -89,7 +102,7 @@ mod tests {
 
     #[test]
     fn two_digit_year_is_reported() {
-        let error = read_date("02.03.26", "%d.%m.%Y").unwrap_err();
+        let error = read_date("02.03.26", "%d.%m.%Y").unwrap_err().to_string();
         assert!(error.contains("%y instead of %Y"), "{error}");
     }
 

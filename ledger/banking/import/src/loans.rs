@@ -13,7 +13,7 @@
 
 mod mapping;
 
-use crate::date::read_date;
+use crate::date::{DateError, read_date};
 use crate::error::ImportError;
 use crate::target::ImportTarget;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
@@ -22,7 +22,9 @@ use fen_book::{Account, AccountId, Amount, Code, LedgerCode, Outcome, Transfer, 
 use fen_connection::report_query;
 use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
 use fen_json::loans::business_date;
-use fen_tabular::{AmountFormat, IntegerFormat, TableConfig, TableReader, TableRow, parse_formatted_integer};
+use fen_tabular::{
+    AmountError, AmountFormat, IntegerFormat, TableConfig, TableReader, TableRow, parse_formatted_integer,
+};
 use fen_terms::{Currency, Day, Percent, Rate};
 pub use mapping::is_loan_mapping;
 use mapping::{ColumnIndexes, LoanMapping};
@@ -49,6 +51,21 @@ struct ImportedLoan {
     principal: i128,
     paid: i128,
     terms: SpecifiedTerms,
+}
+
+/// The reason why a row is not a valid loan.
+#[derive(Debug, thiserror::Error)]
+enum LoanRowError {
+    #[error(transparent)]
+    Date(#[from] DateError),
+    #[error("{0}; {help}", help = .0.help())]
+    Amount(AmountError),
+    #[error("'{0}' is negative")]
+    NegativeAmount(String),
+    #[error("'{0}' is not a valid integer, or is too large: use digits only")]
+    InvalidInteger(String),
+    #[error("'{0}' is not a percentage rate such as 7.2: check that the row is complete")]
+    InvalidRate(String),
 }
 
 /// The outcome of a loan import.
@@ -131,7 +148,8 @@ impl LoanImport {
 
     /// Imports the loans into the ledger.
     pub fn post(&self, books: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
-        let as_of = read_day(&self.mapping.as_of, "%Y-%m-%d").map_err(ImportError::rejected)?;
+        let as_of = read_day(&self.mapping.as_of, "%Y-%m-%d")
+            .map_err(|error| ImportError::rejected(error.to_string()))?;
         let mut migration =
             LoanMigration { books, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
         migration.ensure_business_date()?;
@@ -156,16 +174,18 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<ImportedLoan>, ImportE
         ..TableConfig::default()
     };
     let mut table = TableReader::open(file, &form).map_err(|error| rejected_file(error.to_string()))?;
-    let columns = ColumnIndexes::resolve_columns(mapping, &table).map_err(|message| {
-        ImportError::usage(format!("{}: {message}", path.display()))
+    let columns = ColumnIndexes::resolve_columns(mapping, &table).map_err(|error| {
+        ImportError::usage(format!("{}: {error}", path.display()))
             .with_help(format!("the file's columns are {}", table.header().join(", ")))
     })?;
     let mut loans = Vec::new();
     while let Some(row) = table.next_row().map_err(|error| rejected_file(error.to_string()))? {
         let loan = parse_loan_row(row, mapping, &columns);
-        loans.push(loan.map_err(|message| {
-            rejected_file(format!("line {}: {message}; nothing was imported", row.line()))
-        })?);
+        loans.push(
+            loan.map_err(|error| {
+                rejected_file(format!("line {}: {error}; nothing was imported", row.line()))
+            })?,
+        );
     }
     Ok(loans)
 }
@@ -174,7 +194,7 @@ fn parse_loan_row(
     row: TableRow<'_>,
     mapping: &LoanMapping,
     columns: &ColumnIndexes,
-) -> Result<ImportedLoan, String> {
+) -> Result<ImportedLoan, LoanRowError> {
     let currency = Currency::from_number(mapping.ledger);
     let form = AmountFormat {
         decimal: mapping.decimal,
@@ -183,8 +203,8 @@ fn parse_loan_row(
         ..AmountFormat::with_decimals(currency.map_or(0, Currency::decimals))
     };
     let amount = |column: usize| {
-        let parsed = form.read(row.cell(column)).map_err(|error| format!("{error}; {}", error.help()))?;
-        if parsed < 0 { Err(format!("'{}' is negative", row.cell(column))) } else { Ok(parsed) }
+        let parsed = form.read(row.cell(column)).map_err(LoanRowError::Amount)?;
+        if parsed < 0 { Err(LoanRowError::NegativeAmount(row.cell(column).to_owned())) } else { Ok(parsed) }
     };
     let day = |column: usize| read_day(row.cell(column), &mapping.date_format);
     let number = |column: usize| {
@@ -193,21 +213,18 @@ fn parse_loan_row(
             Some((digits, IntegerFormat::WithDecimals)) => digits,
             Some((_, IntegerFormat::Grouped(_))) | None => Cow::Borrowed(cell),
         };
-        let invalid = |_| format!("'{cell}' is not a valid integer, or is too large: use digits only");
+        let invalid = |_| LoanRowError::InvalidInteger(cell.to_owned());
         digits.parse::<u64>().map(u128::from).map_err(invalid)
     };
     let mut terms = SpecifiedTerms::default();
     if let Some(column) = columns.annual_rate {
         let cell = row.cell(column);
         let rate = cell.trim_end_matches('%').trim().replace(',', ".");
-        let percent = Percent::parse(&rate).ok_or_else(|| {
-            format!("'{cell}' is not a percentage rate such as 7.2: check that the row is complete")
-        })?;
+        let percent = Percent::parse(&rate).ok_or_else(|| LoanRowError::InvalidRate(cell.to_owned()))?;
         terms.rate = Some(Rate::annual(percent));
     }
     if let Some(column) = columns.periods {
-        let too_many =
-            |_| format!("'{}' is not a valid integer, or is too large: use digits only", row.cell(column));
+        let too_many = |_| LoanRowError::InvalidInteger(row.cell(column).to_owned());
         terms.periods = Some(u16::try_from(number(column)?).map_err(too_many)?);
     }
     terms.first_due_on = columns.first_due_on.map(day).transpose()?;
@@ -223,9 +240,9 @@ fn parse_loan_row(
     })
 }
 
-fn read_day(text: &str, format: &str) -> Result<Day, String> {
+fn read_day(text: &str, format: &str) -> Result<Day, DateError> {
     let day = i32::try_from(read_date(text, format)?).ok().and_then(Day::from_number);
-    day.ok_or_else(|| format!("'{text}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
+    day.ok_or_else(|| DateError::OutOfRange(text.to_owned()))
 }
 
 /// A loan import in progress.

@@ -3,7 +3,10 @@
 //! Unknown keys are rejected, so a misspelt rule is never silently ignored. A mapping contains no code: rules
 //! are lists of column values, and the first match applies.
 
+mod error;
+
 use crate::error::ImportError;
+use error::MappingError;
 use fen_tabular::{TextEncoding, from_toml, read_document_file};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -326,29 +329,25 @@ pub(crate) enum OpeningRule {
 }
 
 impl AmountRule {
-    fn validate(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), MappingError> {
         match (&self.column, &self.credit_column, &self.debit_column) {
             (Some(_), None, None) => {}
             (None, Some(_), Some(_)) if self.sign.is_none() => {}
             _ => {
-                return Err(
-                    "amount: specify either column (and sign), or credit_column and debit_column".into()
-                );
+                return Err(MappingError::InvalidAmountColumns);
             }
         }
         if self.decimals > 18 {
-            return Err("amount.decimals: at most 18".into());
+            return Err(MappingError::TooManyDecimals);
         }
         if self.decimal.is_some_and(|decimal| !matches!(decimal, '.' | ',')) {
-            return Err("amount.decimal: must be \".\" or \",\"".into());
+            return Err(MappingError::InvalidDecimalSeparator);
         }
         if self
             .thousands
             .is_some_and(|thousands| thousands.is_alphanumeric() || Some(thousands) == self.decimal)
         {
-            return Err(
-                "amount: decimal and thousands must be different characters and must not be digits".into()
-            );
+            return Err(MappingError::InvalidThousandsSeparator);
         }
         Ok(())
     }
@@ -361,83 +360,74 @@ impl Mapping {
             ImportError::usage(format!("{}: {error}", path.display()))
                 .with_help("ops/examples/berka.toml explains every key of a mapping")
         })?;
-        mapping.check().map_err(|message| ImportError::usage(format!("{}: {message}", path.display())))?;
+        mapping.check().map_err(|error| ImportError::usage(format!("{}: {error}", path.display())))?;
         Ok(mapping)
     }
 
     /// Validates the constraints that the types cannot express.
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), MappingError> {
         if self.key.is_empty() {
-            return Err("key: is empty; list the columns that uniquely identify a row".into());
+            return Err(MappingError::EmptyKey);
         }
         if !self.file.delimiter.unwrap_or(',').is_ascii() || !self.file.quote.is_ascii() {
-            return Err("file: delimiter and quote must be ASCII characters".into());
+            return Err(MappingError::NonAsciiDelimiter);
         }
         if let (Some(label), None) = (&self.file.encoding, self.file.encoding()) {
-            return Err(format!(
-                "file.encoding: unknown encoding '{label}': use utf-8, windows-1252, gb18030 or \
-                 another WHATWG encoding label"
-            ));
+            return Err(MappingError::UnknownEncoding(label.clone()));
         }
         let ledger = &self.ledger;
         match (ledger.number, &ledger.column) {
-            (Some(0), _) => return Err("ledger.number: must not be 0".into()),
+            (Some(0), _) => return Err(MappingError::ZeroLedger),
             (Some(_), None) if ledger.values.is_empty() => {}
             (None, Some(_))
                 if !ledger.values.is_empty() && ledger.values.values().all(|number| *number > 0) => {}
-            _ => return Err("ledger: specify either number, or column and values (none of them 0)".into()),
+            _ => return Err(MappingError::InvalidLedger),
         }
         if self.account.column.is_some()
             == self.account.name.as_ref().is_some_and(|name| !name.trim().is_empty())
         {
-            return Err("account: specify either column or name".into());
+            return Err(MappingError::InvalidAccount);
         }
         if self.skip.iter().any(|rule| rule.when.is_empty()) {
-            return Err("skip.when: lists no column, so it would skip every row".into());
+            return Err(MappingError::EmptySkipRule);
         }
         let fee_code = self.fee.as_ref().and_then(|fee| fee.code);
         if self.account.code == 0 || fee_code == Some(0) || self.code.iter().any(|rule| rule.number == 0) {
-            return Err("code, account.code: no code may be 0".into());
+            return Err(MappingError::ZeroCode);
         }
         match (self.records, &self.amount) {
             (ImportedKind::Transfers, Some(amount)) => {
                 amount.validate()?;
                 self.check_transfers()
             }
-            (ImportedKind::Transfers, None) => Err("amount: is missing".into()),
+            (ImportedKind::Transfers, None) => Err(MappingError::MissingAmount),
             (ImportedKind::Accounts, None) if self.balance.is_none() => self.check_contra(),
-            (ImportedKind::Accounts, _) => {
-                Err("amount, balance: not allowed when the rows are accounts".into())
-            }
+            (ImportedKind::Accounts, _) => Err(MappingError::AmountForAccounts),
         }
     }
 
-    fn check_transfers(&self) -> Result<(), String> {
+    fn check_transfers(&self) -> Result<(), MappingError> {
         self.check_contra()?;
         if self.contra.is_empty() {
-            return Err("contra: needs at least one rule".into());
+            return Err(MappingError::NoContraRule);
         }
         if self.code.is_empty() {
-            return Err("code: needs at least one rule".into());
+            return Err(MappingError::NoCodeRule);
         }
         if let Some(name) = self.fee.as_ref().and_then(|fee| fee.contra.as_ref())
             && !self.contra.iter().any(|rule| rule.name == *name)
         {
-            return Err(format!("fee.contra: no `[[contra]]` rule is named '{name}'"));
+            return Err(MappingError::UnknownFeeContra(name.clone()));
         }
         if self.order == RowOrder::ByRunningBalance && self.balance.is_none() {
-            return Err("order: \"by running balance\" needs a [balance] column".into());
+            return Err(MappingError::OrderWithoutBalance);
         }
         Ok(())
     }
 
-    fn check_contra(&self) -> Result<(), String> {
+    fn check_contra(&self) -> Result<(), MappingError> {
         let is_valid = |rule: &ContraRule| rule.code > 0 && rule.number > 0;
-        if self.contra.iter().all(is_valid) {
-            Ok(())
-        } else {
-            Err("contra: number and code must not be 0".into())
-        }
+        if self.contra.iter().all(is_valid) { Ok(()) } else { Err(MappingError::ZeroContra) }
     }
 
     /// Returns whether rows with the same key are separate payments. By default they are if the key includes

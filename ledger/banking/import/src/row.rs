@@ -93,6 +93,17 @@ pub(crate) struct MinusInference {
     unsigned_line: Option<u64>,
 }
 
+/// The error for a file that has debits both with and without a minus.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "the debit on line {minus_line} has a minus and the one on line {unsigned_line} has none: the mapping \
+     does not specify whether a minus reverses a debit"
+)]
+pub(crate) struct AmbiguousMinusError {
+    minus_line: u64,
+    unsigned_line: u64,
+}
+
 impl MinusInference {
     /// Creates the state with the meaning that the mapping specifies, if any.
     pub(crate) fn new(specified: Option<MinusMeaning>) -> Self {
@@ -109,13 +120,12 @@ impl MinusInference {
     }
 
     /// Returns the meaning of a minus in this file.
-    pub(crate) fn minus_meaning(&self) -> Result<MinusMeaning, String> {
+    pub(crate) fn minus_meaning(&self) -> Result<MinusMeaning, AmbiguousMinusError> {
         match (self.specified, self.minus, self.unsigned_line) {
             (Some(specified), _, _) => Ok(specified),
-            (None, Some(minus), Some(unsigned_line)) => Err(format!(
-                "the debit on line {minus} has a minus and the one on line {unsigned_line} has none: \
-                 the mapping does not specify whether a minus reverses a debit"
-            )),
+            (None, Some(minus_line), Some(unsigned_line)) => {
+                Err(AmbiguousMinusError { minus_line, unsigned_line })
+            }
             (None, _, _) => Ok(MinusMeaning::Repeats),
         }
     }
@@ -208,7 +218,10 @@ mod tests {
         }
     }
 
-    fn signed_amounts(specified: Option<MinusMeaning>, entries: &[ImportRow]) -> Result<Vec<i128>, String> {
+    fn signed_amounts(
+        specified: Option<MinusMeaning>,
+        entries: &[ImportRow],
+    ) -> Result<Vec<i128>, AmbiguousMinusError> {
         let mut inference = MinusInference::new(specified);
         let debits = entries.iter().filter(|entry| entry.side == DirectionIndicator::Debit);
         debits.for_each(|entry| inference.record_debit_sign(entry.line, entry.amount));
@@ -224,7 +237,7 @@ mod tests {
         assert_eq!(signed_amounts(None, &[credit(900), debit(400), debit(0)]), Ok(vec![900, -400, 0]));
         assert_eq!(signed_amounts(None, &[credit(-900), debit(400)]), Ok(vec![-900, -400]));
         let ambiguous = signed_amounts(None, &[debit(400), debit(-35)]).unwrap_err();
-        assert!(ambiguous.contains("whether a minus reverses a debit"), "{ambiguous}");
+        assert!(ambiguous.to_string().contains("whether a minus reverses a debit"), "{ambiguous}");
         assert_eq!(
             signed_amounts(Some(MinusMeaning::Reverses), &[debit(400), debit(-35)]),
             Ok(vec![-400, 35])

@@ -6,12 +6,13 @@
 use crate::accounts::ImportedAccounts;
 use crate::column_names::{currency_column, is_pending};
 use crate::columns::{AcceptedValues, AmountColumns, CellValue, ColumnIndexes};
-use crate::date::{date_text, read_date};
+use crate::date::read_date;
 use crate::error::ImportError;
 use crate::key::KEY_SEPARATOR;
 use crate::key::{KeyFormat, derive_legacy_keys};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::row::{DirectionIndicator, ImportRow};
+use crate::row_error::{CellError, CellLocation, RowError, table_error_message};
 use crate::summary_rows::{SummaryKind, summary_kind};
 use fen_payments::values::lenient_iban;
 use fen_tabular::{
@@ -35,8 +36,8 @@ const DAYS_AHEAD_MAX: u64 = 366;
 pub(crate) struct BadRow {
     /// The one-based line on which the row starts in the file.
     pub(crate) line: u64,
-    /// The column and the error in it.
-    pub(crate) message: String,
+    /// The cause, with its column if it concerns one cell.
+    pub(crate) error: RowError,
     /// The row's text, if it may be a title, total or note, meaning that nothing in it indicates a dated
     /// transaction.
     pub(crate) non_transaction_text: Option<String>,
@@ -94,14 +95,14 @@ impl<'m> SourceFile<'m> {
                 .with_help("check the path and the file's permissions")
         })?;
         let table = TableReader::open(wrap_reader(file), &table_config(mapping)).map_err(|error| {
-            ImportError::rejected(format!("{}: {}", path.display(), error_message(&error)))
+            ImportError::rejected(format!("{}: {}", path.display(), table_error_message(&error)))
         })?;
         if mapping.file.header && table.header().is_empty() {
             return Err(ImportError::rejected(format!("{}: the file is empty", path.display()))
                 .with_help("save the file again, or download it from the bank again"));
         }
-        let column_indices = ColumnIndexes::resolve_columns(mapping, &table).map_err(|message| {
-            ImportError::usage(format!("{}: {message}", path.display()))
+        let column_indices = ColumnIndexes::resolve_columns(mapping, &table).map_err(|error| {
+            ImportError::usage(format!("{}: {error}", path.display()))
                 .with_help(format!("the file's columns are {}", table.header().join(", ")))
         })?;
         let none = Vec::new();
@@ -137,7 +138,7 @@ impl<'m> SourceFile<'m> {
                     self.rows += 1;
                     return Some(Err(BadRow {
                         line: error.line(),
-                        message: error_message(&error),
+                        error: RowError::Table(error),
                         non_transaction_text: None,
                     }));
                 }
@@ -161,10 +162,10 @@ impl<'m> SourceFile<'m> {
             }
             return Some(match parsed {
                 Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
-                Err(message) => {
+                Err(error) => {
                     let non_transaction_text =
                         (kind.is_some() || self.parser.is_non_transaction(row)).then(cells);
-                    Err(BadRow { line: row.line(), message, non_transaction_text })
+                    Err(BadRow { line: row.line(), error, non_transaction_text })
                 }
             });
         }
@@ -219,21 +220,20 @@ impl RowParser<'_> {
         row: TableRow<'_>,
         number: u64,
         accounts: &mut ImportedAccounts,
-    ) -> Result<ImportRow, String> {
+    ) -> Result<ImportRow, RowError> {
         let day = read_date(row.cell(self.column_indices.date), &self.mapping.date.format)
-            .map_err(|message| self.column_error(self.column_indices.date, &message))?;
+            .map_err(|error| self.column_error(self.column_indices.date, CellError::Date(error)))?;
         if day > self.last_day {
-            let message = format!("{} is in the future: check the year", date_text(day));
-            return Err(self.column_error(self.column_indices.date, &message));
+            return Err(self.column_error(self.column_indices.date, CellError::FutureDate(day)));
         }
         let ledger = self.parse_ledger(row)?;
         let name = self.account_name(row);
         if name.is_empty() {
-            return Err(self.account_error("no account is specified"));
+            return Err(self.account_error(CellError::MissingAccount));
         }
         let contra = match self.mapping.records {
             ImportedKind::Transfers => {
-                self.column_indices.contra.first_match(row).ok_or("no contra rule matches this row")?
+                self.column_indices.contra.first_match(row).ok_or(RowError::NoContraRule)?
             }
             ImportedKind::Accounts => 0,
         };
@@ -250,7 +250,7 @@ impl RowParser<'_> {
             side,
             fee: self.parse_optional_amount(row, self.column_indices.fee, &form)?.unwrap_or_default(),
             balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
-            contra: u32::try_from(contra).map_err(|_| "too many contra rules")?,
+            contra: u32::try_from(contra).map_err(|_| RowError::TooManyContraRules)?,
             code: self.resolve_code(row)?,
             user_data: (
                 self.parse_user_data(row, 0)?,
@@ -266,7 +266,7 @@ impl RowParser<'_> {
     }
 
     /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
-    fn check_key(&self, row: TableRow<'_>) -> Result<(), String> {
+    fn check_key(&self, row: TableRow<'_>) -> Result<(), RowError> {
         let is_text_column =
             |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
         match self
@@ -277,7 +277,7 @@ impl RowParser<'_> {
             .find(|column| is_scientific_notation(row.cell(**column)))
         {
             Some(column) => {
-                Err(self.column_error(*column, &format!("'{}' {TRUNCATED_MESSAGE}", row.cell(*column))))
+                Err(self.column_error(*column, CellError::Truncated(row.cell(*column).to_owned())))
             }
             None => Ok(()),
         }
@@ -292,18 +292,20 @@ impl RowParser<'_> {
         is_other.then_some(cell)
     }
 
-    /// Prefixes a message with a column's name or number.
-    fn column_error(&self, index: usize, message: &str) -> String {
-        match self.columns.get(index) {
-            Some(name) => format!("column \"{name}\": {message}"),
-            None => format!("column {}: {message}", index + 1),
-        }
+    /// Locates an error by its column's name or number.
+    fn column_error(&self, index: usize, error: CellError) -> RowError {
+        let location = match self.columns.get(index) {
+            Some(name) => CellLocation::Named(name.clone()),
+            None => CellLocation::Numbered(index + 1),
+        };
+        RowError::Cell { location, error }
     }
 
-    fn account_error(&self, message: &str) -> String {
-        self.column_indices
-            .account
-            .map_or_else(|| format!("account.name: {message}"), |index| self.column_error(index, message))
+    fn account_error(&self, error: CellError) -> RowError {
+        match self.column_indices.account {
+            Some(index) => self.column_error(index, error),
+            None => RowError::Cell { location: CellLocation::AccountName, error },
+        }
     }
 
     fn account_name<'r>(&'r self, row: TableRow<'r>) -> &'r str {
@@ -329,7 +331,7 @@ impl RowParser<'_> {
         !(date.chars().any(char::is_numeric) || is_null_marker(date) && is_complete && !is_total())
     }
 
-    fn parse_ledger(&self, row: TableRow<'_>) -> Result<u32, String> {
+    fn parse_ledger(&self, row: TableRow<'_>) -> Result<u32, RowError> {
         let Some(index) = self.column_indices.ledger else {
             return Ok(self.mapping.ledger.number.unwrap_or_default());
         };
@@ -338,14 +340,14 @@ impl RowParser<'_> {
         let found = self.ledgers.iter().find(|(values, _)| values.contains(&value));
         found
             .map(|(_, number)| *number)
-            .ok_or_else(|| self.column_error(index, &format!("'{cell}' is not among ledger.values")))
+            .ok_or_else(|| self.column_error(index, CellError::UnknownLedger(cell.to_owned())))
     }
 
     /// Returns an account's id, and the ids under which earlier releases may have opened it.
-    fn account_ids(&self, name: &str) -> Result<(u128, Vec<u128>), String> {
-        let invalid = |message: &str| Err(self.account_error(&format!("'{name}' {message}")));
+    fn account_ids(&self, name: &str) -> Result<(u128, Vec<u128>), RowError> {
+        let invalid = |error| Err(self.account_error(error));
         if is_scientific_notation(name) {
-            return invalid(TRUNCATED_MESSAGE);
+            return invalid(CellError::Truncated(name.to_owned()));
         }
         match (self.mapping.account.id, parse_formatted_integer(name)) {
             // In a numeric account, thousands separators and a zero after the decimal point are formatting
@@ -353,16 +355,11 @@ impl RowParser<'_> {
             (Some(AccountNaming::Number), numeric) => {
                 match numeric.map_or(Cow::Borrowed(name), |(digits, _)| digits).parse::<u64>() {
                     Ok(number) if number > 0 => Ok((u128::from(number), Vec::new())),
-                    Ok(_) | Err(_) => invalid(
-                        "is not a number from 1 to 2^64 - 1; set account.id = \"derived\" for such names",
-                    ),
+                    Ok(_) | Err(_) => invalid(CellError::InvalidAccountNumber(name.to_owned())),
                 }
             }
             (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => {
-                invalid(&format!(
-                    "is {digits} reformatted by a spreadsheet or another program; format the column as \
-                 text there, or set account.id = \"derived\" if this is the account's name"
-                ))
+                invalid(CellError::ReformattedAccount { name: name.to_owned(), digits: digits.into_owned() })
             }
             (None | Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derive_account_id(self.namespace, name);
@@ -382,19 +379,19 @@ impl RowParser<'_> {
         }
     }
 
-    fn resolve_code(&self, row: TableRow<'_>) -> Result<u16, String> {
+    fn resolve_code(&self, row: TableRow<'_>) -> Result<u16, RowError> {
         match (self.column_indices.code.first_match(row), self.mapping.records) {
             (Some(rule), ImportedKind::Transfers | ImportedKind::Accounts) => {
                 Ok(self.mapping.code[rule].number)
             }
             (None, ImportedKind::Accounts) => Ok(self.mapping.account.code),
-            (None, ImportedKind::Transfers) => Err("no code rule matches this row".into()),
+            (None, ImportedKind::Transfers) => Err(RowError::NoCodeRule),
         }
     }
 
-    fn parse_amount(&self, row: TableRow<'_>, index: usize, form: &AmountFormat) -> Result<i128, String> {
+    fn parse_amount(&self, row: TableRow<'_>, index: usize, form: &AmountFormat) -> Result<i128, RowError> {
         let parsed = form.read(row.cell(index));
-        parsed.map_err(|error| self.column_error(index, &format!("{error}; {}", error.help())))
+        parsed.map_err(|error| self.column_error(index, CellError::Amount(error)))
     }
 
     fn parse_optional_amount(
@@ -402,7 +399,7 @@ impl RowParser<'_> {
         row: TableRow<'_>,
         index: Option<usize>,
         form: &AmountFormat,
-    ) -> Result<Option<i128>, String> {
+    ) -> Result<Option<i128>, RowError> {
         let index = index.filter(|index| !row.cell(*index).is_empty());
         index.map(|index| self.parse_amount(row, index, form)).transpose()
     }
@@ -411,7 +408,7 @@ impl RowParser<'_> {
         &self,
         row: TableRow<'_>,
         form: &AmountFormat,
-    ) -> Result<(i128, DirectionIndicator), String> {
+    ) -> Result<(i128, DirectionIndicator), RowError> {
         match &self.column_indices.amount {
             None => Ok((0, DirectionIndicator::Signed)),
             Some(AmountColumns::Signed(column)) => {
@@ -424,10 +421,7 @@ impl RowParser<'_> {
                 match (self.credit.contains(&value), self.debit.contains(&value)) {
                     (true, _) => Ok((amount, DirectionIndicator::Credit)),
                     (false, true) => Ok((amount, DirectionIndicator::Debit)),
-                    (false, false) => Err(self.column_error(
-                        *sign,
-                        &format!("'{cell}' is in neither amount.sign.credit nor amount.sign.debit"),
-                    )),
+                    (false, false) => Err(self.column_error(*sign, CellError::UnknownSign(cell.to_owned()))),
                 }
             }
             Some(AmountColumns::TwoColumns { credit, debit }) => {
@@ -439,10 +433,9 @@ impl RowParser<'_> {
                 match amounts {
                     [Some(amount), None | Some(0)] => Ok((amount, DirectionIndicator::Credit)),
                     [None | Some(0), Some(amount)] => Ok((amount, DirectionIndicator::Debit)),
-                    [Some(_), Some(_)] | [None, None] => Err(self.column_error(
-                        *credit,
-                        "exactly one of this column and the debit column must have an amount",
-                    )),
+                    [Some(_), Some(_)] | [None, None] => {
+                        Err(self.column_error(*credit, CellError::NotExactlyOneAmount))
+                    }
                 }
             }
         }
@@ -453,15 +446,13 @@ impl RowParser<'_> {
         &self,
         row: TableRow<'_>,
         field: usize,
-    ) -> Result<T, String> {
+    ) -> Result<T, RowError> {
         let Some(index) = self.column_indices.user_data[field] else { return Ok(T::default()) };
         let text = row.cell(index);
         if text.is_empty() {
             return Ok(T::default());
         }
-        text.parse().map_err(|_| {
-            self.column_error(index, &format!("'{text}' is not an integer within the field's range"))
-        })
+        text.parse().map_err(|_| self.column_error(index, CellError::InvalidUserData(text.to_owned())))
     }
 }
 
@@ -473,10 +464,6 @@ fn is_null_marker(cell: &str) -> bool {
         || ["-", "n/a", "na", "nan", "null", "none", "nil", "inf", "infinity"]
             .contains(&&*canonical_name(cell))
 }
-
-/// The error message for a number that a spreadsheet has truncated.
-const TRUNCATED_MESSAGE: &str = "was shortened by a spreadsheet; format the column as text there, and copy the numbers from the \
-     bank's file again";
 
 /// Returns an IBAN without spaces and in its printed groups of four. Earlier releases derived a different id
 /// from each.
@@ -538,20 +525,4 @@ pub(crate) fn specified_decimal(mapping: &Mapping) -> Option<char> {
         Some(',') => Some('.'),
         Some(_) | None => None,
     })
-}
-
-fn error_message(error: &TableError) -> String {
-    match error {
-        TableError::Encoding(encoding) => {
-            format!(
-                "{}; if so, set file.encoding = \"{}\"",
-                error.message(),
-                encoding.likely.name().to_lowercase()
-            )
-        }
-        TableError::Columns { .. }
-        | TableError::Truncated { .. }
-        | TableError::TooLong { .. }
-        | TableError::Unreadable { .. } => error.message(),
-    }
 }

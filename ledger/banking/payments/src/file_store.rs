@@ -263,7 +263,7 @@ impl FileStore {
         let path = directory.join("rules.toml");
         let text = fs::read_to_string(&path).map_err(io_error_at(&path))?;
         let rules = PaymentFileRules::parse(&text)
-            .map_err(|message| FileError::malformed(path.display().to_string(), message))?;
+            .map_err(|error| FileError::malformed(path.display().to_string(), error.to_string()))?;
         Ok(StoredFile { directory, rules, ids: FileIds::from_key(file.key) })
     }
 

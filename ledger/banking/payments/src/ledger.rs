@@ -16,35 +16,32 @@ use fen_connection::report_query;
 use fen_json::loan_reply::LoanResponse;
 use fen_ledger::{Body, LoanCommand, LoanReply};
 use std::collections::HashSet;
-use std::fmt;
+use std::io;
 use std::ops::Deref;
 
 /// An error from a request to the ledger.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LedgerError {
     /// The request is invalid or the caller is not authorised. A retry is rejected again.
+    #[error("{}", .0.message)]
     Rejected(fen_connection::RejectedRequest),
-    /// Any other error.
-    Other(String),
+    /// The request failed without being rejected.
+    #[error("{0}")]
+    Connection(fen_connection::ConnectionError),
+    /// The response is of another kind than the request.
+    #[error("the ledger's response does not match the request")]
+    UnexpectedResponse,
+    /// The nodes' copy of a file's remittance texts cannot be read.
+    #[error("{0}")]
+    ReadTexts(io::Error),
 }
-
-impl fmt::Display for LedgerError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Rejected(rejected) => &rejected.message,
-            Self::Other(reason) => reason,
-        })
-    }
-}
-
-impl std::error::Error for LedgerError {}
 
 impl From<fen_connection::ConnectionError> for LedgerError {
     fn from(error: fen_connection::ConnectionError) -> Self {
         if let fen_connection::ConnectionError::Rejected(reason) = error {
             Self::Rejected(reason)
         } else {
-            Self::Other(error.to_string())
+            Self::Connection(error)
         }
     }
 }
@@ -193,15 +190,15 @@ pub trait PaymentLedger {
 /// Returns the given accounts that exist in the ledger.
 ///
 /// # Errors
-/// Returns an error message if the request to the ledger fails.
+/// Returns an error if the request to the ledger fails.
 pub fn known_accounts<B: PaymentLedger + ?Sized>(
     ledger: &B,
     ids: &[AccountId],
-) -> Result<HashSet<AccountId>, String> {
+) -> Result<HashSet<AccountId>, LedgerError> {
     let ids: Vec<u128> = ids.iter().map(|id| id.get()).collect();
     let mut known = HashSet::new();
     for ids in ids.chunks(EVENTS_MAX) {
-        let found = ledger.positions(ids).map_err(|error| error.to_string())?;
+        let found = ledger.positions(ids)?;
         known.extend(found.into_iter().flatten().flatten().map(|position| position.account.id));
     }
     Ok(known)
@@ -218,7 +215,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 
     fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError> {
         let Reply::Batch(reply) = self.0.execute(Body::Batch(order.encode()))? else {
-            return Err(unexpected_response());
+            return Err(LedgerError::UnexpectedResponse);
         };
         Ok(reply)
     }
@@ -271,7 +268,9 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
             if let Reply::Transfers(outcomes) = reply {
                 return Ok(to_item_outcomes(outcomes, ItemStatus::Transfer));
             }
-            let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { return Err(unexpected_response()) };
+            let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
+                return Err(LedgerError::UnexpectedResponse);
+            };
             Ok(to_item_outcomes(outcomes, |status| ItemStatus::Loan(status.number())))
         }))
     }
@@ -319,10 +318,6 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         };
         Ok(self.0.account_position(account)?.as_ref().and_then(available_funds))
     }
-}
-
-fn unexpected_response() -> LedgerError {
-    LedgerError::Other("the ledger's response does not match the request".to_owned())
 }
 
 fn transfer_timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {

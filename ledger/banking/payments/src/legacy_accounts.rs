@@ -5,30 +5,16 @@
 //! ledger and the IBAN's current id does not, payments use the legacy account, as before.
 
 use crate::item::{FileElement, ItemSource, PaymentFileFormat, PaymentItem};
+use crate::ledger::LedgerError;
 use crate::reason::{FileError, Reason};
 use fen_book::AccountId;
 use std::collections::{HashSet, VecDeque};
-use uuid::Uuid;
 
 /// The number of items looked up per batch.
 const LOOKUP_BATCH_SIZE: usize = 1_024;
 
-/// The prefix that imports added to an account name when deriving its id.
-const IMPORT_PREFIX: &str = "account\u{1f}";
-
-/// Returns the ids that earlier releases derived from an IBAN under a namespace: as typed, without spaces,
-/// and in groups of four.
-pub(crate) fn legacy_ids(namespace: &Uuid, name: &str) -> Vec<u128> {
-    let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
-    let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
-    let spellings = [name.to_owned(), groups.concat(), groups.join(" ")];
-    let id = |text: String| Uuid::new_v5(namespace, text.as_bytes()).as_u128();
-    let ids = spellings.into_iter().flat_map(|name| [id(name.clone()), id(format!("{IMPORT_PREFIX}{name}"))]);
-    ids.collect()
-}
-
 /// A callback that returns which of the given accounts exist in the ledger.
-pub type KnownAccounts<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<AccountId>, String> + 'b;
+pub type KnownAccounts<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<AccountId>, LedgerError> + 'b;
 
 /// An item source that resolves account ids to accounts that exist in the ledger.
 pub struct ResolvingSource<'b, S> {
@@ -61,8 +47,8 @@ impl<'b, S: ItemSource> ResolvingSource<'b, S> {
             legacy.debit.iter().chain(&legacy.credit).copied().chain([item.debit, item.credit])
         });
         let ids: Vec<AccountId> = ids.filter(|id| *id != 0).map(AccountId::new).collect();
-        let known =
-            (self.known)(&ids).map_err(|message| FileError::with_reason(Reason::Narrative, "", message))?;
+        let known = (self.known)(&ids)
+            .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
         for record in &mut self.lookahead {
             let FileElement::Item(item) = record else { continue };
             let Some(legacy) = item.legacy_ids.take() else { continue };

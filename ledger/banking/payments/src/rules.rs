@@ -1,16 +1,16 @@
 //! A bank's rules for accepting payment files, in TOML: what columns mean, which accounts are opened, when a
 //! file needs approval, and on which days it is executed. Unknown keys are rejected.
 
-use crate::legacy_accounts::legacy_ids;
-use crate::values::{self, AmountSeparators};
+use crate::values::{self, AmountSeparators, legacy_ids};
 use fen_book::loan::holidays::{Holidays, Roll, WEEKDAYS};
 use fen_book::{AccountFlags, Code};
-use fen_tabular::{Separators, TextEncoding};
+use fen_tabular::{Separators, TextEncoding, TomlError};
 use fen_terms::Day;
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use std::io;
 use unicode_normalization::UnicodeNormalization as _;
 use uuid::Uuid;
 
@@ -211,13 +211,74 @@ impl CollectRule {
     }
 }
 
+/// The reason why a rules file is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum RulesError {
+    /// The file is not text in a detectable encoding.
+    #[error(transparent)]
+    Decode(io::Error),
+    /// The text is not TOML, or has an unknown key or a value of the wrong type.
+    #[error("{}", simplify_parse_error(&.0.to_string()))]
+    Toml(TomlError),
+    /// The CSV delimiter or quote is not ASCII.
+    #[error("csv: delimiter and quote must be ASCII characters")]
+    NonAsciiDelimiter,
+    /// The CSV encoding is unknown.
+    #[error("csv.encoding: unknown encoding; use for example utf-8, windows-1252 or gb18030")]
+    UnknownEncoding,
+    /// The decimal separator is invalid.
+    #[error("csv.decimal: must be '.' or ',' and differ from csv.thousands")]
+    InvalidDecimalSeparator,
+    /// The code of transfers or of opened accounts is 0.
+    #[error("transfer.code, open.code: must not be 0")]
+    ZeroCode,
+    /// This name is not in [`ITEM_FIELDS`].
+    #[error("'{0}' is not a field; fields are {fields}", fields = ITEM_FIELDS.join(", "))]
+    UnknownField(String),
+    /// This flag is unknown, or not allowed on automatically opened accounts.
+    #[error("open.flags: '{0}' is not an allowed flag")]
+    InvalidFlag(String),
+    /// This approval threshold is not an amount.
+    #[error("release.above: '{0}' is not an amount")]
+    InvalidThreshold(String),
+    /// The version of the status report is not supported.
+    #[error("report.version: must be 3, 10 or 12")]
+    UnsupportedReportVersion,
+    /// This cut-off is not a time of day.
+    #[error("dates.cut_off: '{0}' is not a time like 16:30")]
+    InvalidCutOff(String),
+    /// A day off or a working day is not a date.
+    #[error("dates.{key}: '{text}' is not a date like 2026-10-01")]
+    InvalidDate {
+        /// The key of the list.
+        key: &'static str,
+        /// The invalid value.
+        text: String,
+    },
+    /// This weekend day is not a day of the week.
+    #[error("dates.weekend: '{0}' is not a day of the week")]
+    InvalidWeekday(String),
+    /// The days are not in strictly ascending order, or the weekend is the entire week.
+    #[error("dates: list each day once, in ascending order, and leave at least one business day per week")]
+    InvalidCalendar,
+    /// The UTC offset is out of range.
+    #[error("dates.zone_hours: must be from -12 to 14")]
+    ZoneHoursOutOfRange,
+    /// Both a time zone and a UTC offset are set.
+    #[error("dates: give zone or zone_hours, not both")]
+    ConflictingZones,
+    /// This time zone is unknown.
+    #[error("dates.zone: '{0}' is not a zone like Europe/Berlin or +05:30")]
+    UnknownZone(String),
+}
+
 impl PaymentFileRules {
     /// Parses and validates rules.
     ///
     /// # Errors
-    /// Returns an error message, with the location, if the rules are invalid.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let rules: Self = fen_tabular::from_toml(text).map_err(|error| simplify_parse_error(&error))?;
+    /// Returns an error, with the location, if the rules are invalid.
+    pub fn parse(text: &str) -> Result<Self, RulesError> {
+        let rules: Self = fen_tabular::from_toml(text).map_err(RulesError::Toml)?;
         rules.validate()?;
         Ok(rules)
     }
@@ -225,45 +286,43 @@ impl PaymentFileRules {
     /// Decodes a rules file, whichever encoding an editor saved it in.
     ///
     /// # Errors
-    /// Returns an error message if the bytes are not text in a detectable encoding.
-    pub fn decode(bytes: &[u8]) -> Result<String, String> {
-        fen_tabular::read_document(bytes).map_err(|error| error.to_string())
+    /// Returns an error if the bytes are not text in a detectable encoding.
+    pub fn decode(bytes: &[u8]) -> Result<String, RulesError> {
+        fen_tabular::read_document(bytes).map_err(RulesError::Decode)
     }
 
-    fn validate(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), RulesError> {
         if !self.csv.delimiter.is_ascii() || !self.csv.quote.is_ascii() {
-            return Err("csv: delimiter and quote must be ASCII characters".into());
+            return Err(RulesError::NonAsciiDelimiter);
         }
         if self.csv.encoding.is_some() && self.encoding().is_none() {
-            return Err(
-                "csv.encoding: unknown encoding; use for example utf-8, windows-1252 or gb18030".into()
-            );
+            return Err(RulesError::UnknownEncoding);
         }
         let is_decimal = |separator: char| matches!(separator, '.' | ',');
         if !self.csv.decimal.is_none_or(is_decimal)
             || (self.csv.decimal.is_some() && self.csv.decimal == self.csv.thousands)
         {
-            return Err("csv.decimal: must be '.' or ',' and differ from csv.thousands".into());
+            return Err(RulesError::InvalidDecimalSeparator);
         }
         if self.transfer.code == 0 || self.open.as_ref().is_some_and(|open| open.code == 0) {
-            return Err("transfer.code, open.code: must not be 0".into());
+            return Err(RulesError::ZeroCode);
         }
         let is_field = |name: &String| ITEM_FIELDS.contains(&name.as_str());
         if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !is_field(name)) {
-            return Err(format!("'{name}' is not a field; fields are {}", ITEM_FIELDS.join(", ")));
+            return Err(RulesError::UnknownField(name.clone()));
         }
         self.open_flags()?;
         self.cut_off_minutes()?;
         self.holiday_calendar()?;
         if let Some(above) = &self.release.above {
             crate::item::ControlSum::parse(above)
-                .ok_or_else(|| format!("release.above: '{above}' is not an amount"))?;
+                .ok_or_else(|| RulesError::InvalidThreshold(above.clone()))?;
         }
         if !(-12..=14).contains(&self.dates.zone_hours) {
-            return Err("dates.zone_hours: must be from -12 to 14".into());
+            return Err(RulesError::ZoneHoursOutOfRange);
         }
         if !matches!(self.report.version, None | Some(3 | 10 | 12)) {
-            return Err("report.version: must be 3, 10 or 12".into());
+            return Err(RulesError::UnsupportedReportVersion);
         }
         self.time_zone()?;
         Ok(())
@@ -300,13 +359,13 @@ impl PaymentFileRules {
     ///
     /// # Errors
     /// Returns an error that names the first invalid flag.
-    pub(crate) fn open_flags(&self) -> Result<AccountFlags, String> {
+    pub(crate) fn open_flags(&self) -> Result<AccountFlags, RulesError> {
         let mut flags = AccountFlags::NONE;
         for name in self.open.iter().flat_map(|open| &open.flags) {
             let disallowed = [AccountFlags::LINKED, AccountFlags::IMPORTED, AccountFlags::CLOSED];
             let found =
                 AccountFlags::NAMES.iter().find(|(known, flag)| known == name && !disallowed.contains(flag));
-            let (_, flag) = found.ok_or_else(|| format!("open.flags: '{name}' is not an allowed flag"))?;
+            let (_, flag) = found.ok_or_else(|| RulesError::InvalidFlag(name.clone()))?;
             flags = flags.with(*flag);
         }
         Ok(flags)
@@ -324,19 +383,16 @@ impl PaymentFileRules {
     }
 
     /// Returns the bank's holiday calendar.
-    pub(crate) fn holiday_calendar(&self) -> Result<Holidays, String> {
-        let days = |name: &str, texts: &[String]| -> Result<Vec<Day>, String> {
+    pub(crate) fn holiday_calendar(&self) -> Result<Holidays, RulesError> {
+        let days = |key: &'static str, texts: &[String]| -> Result<Vec<Day>, RulesError> {
             let day = |text: &String| {
-                Day::parse(text)
-                    .ok_or_else(|| format!("dates.{name}: '{text}' is not a date like 2026-10-01"))
+                Day::parse(text).ok_or_else(|| RulesError::InvalidDate { key, text: text.clone() })
             };
             texts.iter().map(day).collect()
         };
         let weekday = |text: &String| {
             let known = WEEKDAYS.iter().find(|(_, name)| name.eq_ignore_ascii_case(text));
-            known
-                .map(|(day, _)| *day)
-                .ok_or_else(|| format!("dates.weekend: '{text}' is not a day of the week"))
+            known.map(|(day, _)| *day).ok_or_else(|| RulesError::InvalidWeekday(text.clone()))
         };
         let holidays = Holidays {
             roll: Roll::Following,
@@ -345,10 +401,7 @@ impl PaymentFileRules {
             working_days: days("working_days", &self.dates.working_days)?,
         };
         if !holidays.is_sorted() || WEEKDAYS.iter().all(|(day, _)| holidays.weekend.contains(day)) {
-            return Err(
-                "dates: list each day once, in ascending order, and leave at least one business day per week"
-                    .to_owned(),
-            );
+            return Err(RulesError::InvalidCalendar);
         }
         Ok(holidays)
     }
@@ -363,12 +416,12 @@ impl PaymentFileRules {
     }
 
     /// Returns the bank's time zone.
-    fn time_zone(&self) -> Result<TimeZone, String> {
+    fn time_zone(&self) -> Result<TimeZone, RulesError> {
         let Some(name) = &self.dates.zone else {
             return Ok(TimeZone::fixed(Offset::constant(self.dates.zone_hours)));
         };
         if self.dates.zone_hours != 0 {
-            return Err("dates: give zone or zone_hours, not both".to_owned());
+            return Err(RulesError::ConflictingZones);
         }
         let offset =
             name.strip_prefix('+').map(|text| (1, text)).or(name.strip_prefix('-').map(|text| (-1, text)));
@@ -378,7 +431,7 @@ impl PaymentFileRules {
                 .map(TimeZone::fixed),
             None => TimeZone::get(name).ok(),
         };
-        zone.ok_or_else(|| format!("dates.zone: '{name}' is not a zone like Europe/Berlin or +05:30"))
+        zone.ok_or_else(|| RulesError::UnknownZone(name.clone()))
     }
 
     /// Converts seconds since the Unix epoch to the date and minute of the day in the bank's time zone.
@@ -404,11 +457,9 @@ impl PaymentFileRules {
     }
 
     /// Returns the cut-off time in minutes since midnight.
-    fn cut_off_minutes(&self) -> Result<Option<u16>, String> {
+    fn cut_off_minutes(&self) -> Result<Option<u16>, RulesError> {
         let Some(cut_off) = &self.dates.cut_off else { return Ok(None) };
-        parse_minute_of_day(cut_off)
-            .map(Some)
-            .ok_or_else(|| format!("dates.cut_off: '{cut_off}' is not a time like 16:30"))
+        parse_minute_of_day(cut_off).map(Some).ok_or_else(|| RulesError::InvalidCutOff(cut_off.clone()))
     }
 
     /// Returns the default value of a field, or an empty string if it has none.
@@ -449,23 +500,19 @@ fn parse_minute_of_day(text: &str) -> Option<u16> {
 mod tests {
     use super::*;
 
+    fn error_text(rules: &str) -> String {
+        PaymentFileRules::parse(rules).unwrap_err().to_string()
+    }
+
     #[test]
     fn errors_name_the_invalid_setting() {
-        assert!(PaymentFileRules::parse("colour = 1").unwrap_err().contains("colour"));
-        assert!(
-            PaymentFileRules::parse("[every]\nshoe = \"1\"").unwrap_err().contains("'shoe' is not a field")
-        );
-        assert!(PaymentFileRules::parse("[dates]\ncut_off = \"25:00\"").unwrap_err().contains("cut_off"));
-        assert!(
-            PaymentFileRules::parse("[open]\ncode = 1\nflags = [\"linked\"]").unwrap_err().contains("linked")
-        );
-        assert!(PaymentFileRules::parse("[release]\nabove = \"x\"").unwrap_err().contains("release.above"));
-        assert!(
-            PaymentFileRules::parse("[open]\ncode = \"2001\"")
-                .unwrap_err()
-                .ends_with("write it without quotes")
-        );
-        assert!(PaymentFileRules::parse("[csv]\ndates = \"x\"").unwrap_err().contains("dd/mm/yyyy"));
+        assert!(error_text("colour = 1").contains("colour"));
+        assert!(error_text("[every]\nshoe = \"1\"").contains("'shoe' is not a field"));
+        assert!(error_text("[dates]\ncut_off = \"25:00\"").contains("cut_off"));
+        assert!(error_text("[open]\ncode = 1\nflags = [\"linked\"]").contains("linked"));
+        assert!(error_text("[release]\nabove = \"x\"").contains("release.above"));
+        assert!(error_text("[open]\ncode = \"2001\"").ends_with("write it without quotes"));
+        assert!(error_text("[csv]\ndates = \"x\"").contains("dd/mm/yyyy"));
         assert!(PaymentFileRules::parse("[dates]\nweekend = [\"Saturday\"]").is_ok());
         assert_eq!(PaymentFileRules::parse("").unwrap().transfer.code, 1);
     }
@@ -488,7 +535,8 @@ mod tests {
             ("list = 'a'", "write it in brackets"),
             ("flag = 'true'", "expected true or false"),
         ] {
-            let error = simplify_parse_error(&fen_tabular::from_toml::<Settings>(setting).unwrap_err());
+            let error =
+                RulesError::Toml(fen_tabular::from_toml::<Settings>(setting).unwrap_err()).to_string();
             assert!(error.contains(hint), "{setting}: {error}");
         }
     }
@@ -519,7 +567,7 @@ mod tests {
             "a weekend and a holiday"
         );
         assert_eq!(rules.earliest_business_day(day("2026-10-03"), (friday, 0)), day("2026-10-06"));
-        assert!(PaymentFileRules::parse("[dates]\nweekend = [\"sun\"]").unwrap_err().contains("'sun'"));
+        assert!(error_text("[dates]\nweekend = [\"sun\"]").contains("'sun'"));
     }
 
     #[test]
@@ -536,12 +584,8 @@ mod tests {
         assert_eq!(local_time_at("zone = \"-03:30\"", "2026-03-02T03:00:00Z"), "2026-03-01 23:30");
         assert_eq!(local_time_at("zone_hours = 8", "2026-03-02T18:00:00Z"), "2026-03-03 02:00");
         assert_eq!(local_time_at("", "2026-03-02T18:00:00Z"), "2026-03-02 18:00");
-        assert!(PaymentFileRules::parse("[dates]\nzone = \"Mars\"").unwrap_err().contains("'Mars'"));
-        assert!(
-            PaymentFileRules::parse("[dates]\nzone = \"+08:00\"\nzone_hours = 8")
-                .unwrap_err()
-                .contains("not both")
-        );
+        assert!(error_text("[dates]\nzone = \"Mars\"").contains("'Mars'"));
+        assert!(error_text("[dates]\nzone = \"+08:00\"\nzone_hours = 8").contains("not both"));
     }
 
     #[test]

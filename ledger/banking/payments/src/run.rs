@@ -24,7 +24,7 @@ use crate::ledger::{BatchLimits, ItemCommands, LedgerError, PaymentLedger, Pendi
 use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
 use crate::reason::{FileError, Reason};
-use crate::rules::{PastDatePolicy, PaymentFileRules};
+use crate::rules::{PastDatePolicy, PaymentFileRules, RulesError};
 use crate::throttle::Throttle;
 pub(crate) use collect::is_attempt;
 use collect::is_insufficient_funds;
@@ -50,6 +50,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub enum RunError {
     /// The file differs from the one that was validated.
     File(FileError),
+    /// The rules of the file are invalid.
+    Rules(RulesError),
     /// A ledger request failed. The run can be restarted.
     Ledger(LedgerError),
     /// The outcomes could not be stored. The run can be restarted.
@@ -60,6 +62,7 @@ impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(error) => error.fmt(f),
+            Self::Rules(error) => error.fmt(f),
             Self::Ledger(error) => error.fmt(f),
             Self::Spool(error) => write!(f, "cannot store the outcomes: {error}"),
         }
@@ -230,7 +233,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
     let file = &job.entry.file;
     let today = business_date.and_then(|date| Day::from_number(date.get()));
     let today = today.unwrap_or_else(|| booking_dates::initial_business_date(file, job.rules, job.today));
-    let open_flags = job.rules.open_flags().map_err(LedgerError::Other)?;
+    let open_flags = job.rules.open_flags().map_err(RunError::Rules)?;
     let planner = ItemCommandBuilder {
         rules: job.rules,
         ids: FileIds::from_key(file.key),
@@ -245,7 +248,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
         spool,
         pass: ItemAction::for_entry(job.entry),
         limits: books.batch_limits(),
-        holidays: job.rules.holiday_calendar().map_err(LedgerError::Other)?,
+        holidays: job.rules.holiday_calendar().map_err(RunError::Rules)?,
         chunk: CommandDraft::default(),
         in_flight: VecDeque::new(),
         pace: Throttle::new(books.command_count()),

@@ -17,7 +17,7 @@ use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, ItemOperation, PayerTexts, P
 use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
 use crate::open::open;
-use crate::reason::{FileError, Reason};
+use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
@@ -42,6 +42,22 @@ pub struct Recurrence {
     pub until: Option<Day>,
     /// The user who creates the instructions.
     pub by: String,
+}
+
+/// The reason why an item cannot be a standing instruction.
+#[derive(Debug, thiserror::Error)]
+enum InstructionError {
+    #[error("{0}")]
+    InvalidItem(Box<ItemError>),
+    #[error("a loan disbursement cannot recur: only transfers and repayments can be standing instructions")]
+    Disbursement,
+    #[error(
+        "the amount exceeds the approval threshold (release.above in the rules): submit it as a payment \
+         file each time, for a second person to approve"
+    )]
+    NeedsApproval,
+    #[error("its first date, {first_on}, is in the past: the business date is {today}")]
+    StartsInPast { first_on: Day, today: Day },
 }
 
 /// Registers the items of a file as standing instructions. A name that a spreadsheet has reformatted (`17`
@@ -74,8 +90,8 @@ pub fn register_standing_instructions(
         let name = item.id_in_file().unwrap_or_default();
         let mut requested = match item_to_instruction(item, recurrence, rules, today) {
             Ok(requested) => requested,
-            Err(reason) => {
-                summary.rejected.push((name.to_owned(), reason));
+            Err(error) => {
+                summary.rejected.push((name.to_owned(), error.to_string()));
                 continue;
             }
         };
@@ -121,26 +137,19 @@ fn item_to_instruction(
     recurrence: &Recurrence,
     rules: &PaymentFileRules,
     today: Day,
-) -> Result<Instruction, String> {
+) -> Result<Instruction, InstructionError> {
     if let Some(error) = &item.error {
-        return Err(error.to_string());
+        return Err(InstructionError::InvalidItem(error.clone()));
     }
     if item.operation == ItemOperation::Disburse {
-        return Err(
-            "a loan disbursement cannot recur: only transfers and repayments can be standing instructions"
-                .to_owned(),
-        );
+        return Err(InstructionError::Disbursement);
     }
     if rules.needs_approval(item.control_sum()) {
-        return Err(
-            "the amount exceeds the approval threshold (release.above in the rules): submit it as a \
-             payment file each time, for a second person to approve"
-                .to_owned(),
-        );
+        return Err(InstructionError::NeedsApproval);
     }
     let first_on = item.on.or(recurrence.from).or_else(|| today.plus_days(1)).unwrap_or(today);
     if first_on < today {
-        return Err(format!("its first date, {first_on}, is in the past: the business date is {today}"));
+        return Err(InstructionError::StartsInPast { first_on, today });
     }
     let is_transfer = item.operation == ItemOperation::Transfer;
     Ok(Instruction {

@@ -20,28 +20,23 @@ fn is_too_long(minor: u128) -> bool {
 /// The namespace for deriving account ids from IBANs. It is the same for every file and bank.
 const IBAN_NAMESPACE: Uuid = Uuid::from_u128(0x6e3f_9a52_1f0b_5c4e_9d27_41b0_c8e5_7a13);
 
+/// The reason why a text is not a valid decimal. The message follows the name of the value.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum DecimalError {
+    /// The text is not a plain decimal, or has too many digits.
+    #[error("is not an amount")]
+    Malformed,
+    /// The text has more decimal places than the scale allows.
+    #[error("has more decimal places than its currency; amounts are never rounded")]
+    TooManyDecimals,
+}
+
 /// Parses a plain decimal as an integer scaled by `decimals` decimal places. Extra decimal places are
 /// accepted only if they are zeros.
 ///
 /// # Errors
-/// Returns an error message if the text is not a valid amount.
-pub fn parse_scaled_decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
-    parse_decimal(text, decimals).map_err(|error| match error {
-        DecimalError::Malformed => "is not an amount",
-        DecimalError::TooManyDecimals => {
-            "has more decimal places than its currency; amounts are never rounded"
-        }
-    })
-}
-
-/// The reason why a text is not a valid decimal.
-#[derive(Clone, Copy)]
-enum DecimalError {
-    Malformed,
-    TooManyDecimals,
-}
-
-fn parse_decimal(text: &str, decimals: u8) -> Result<u128, DecimalError> {
+/// Returns an error if the text is not a valid amount.
+pub fn parse_scaled_decimal(text: &str, decimals: u8) -> Result<u128, DecimalError> {
     let (integer_part, fraction) = text.split_once('.').unwrap_or((text, ""));
     if integer_part.len() + fraction.len() > AMOUNT_DIGITS_MAX + usize::from(decimals)
         || integer_part.is_empty()
@@ -70,7 +65,7 @@ fn parse_decimal(text: &str, decimals: u8) -> Result<u128, DecimalError> {
 /// # Errors
 /// Returns AM01 for zero and AM12 for an invalid amount.
 pub(crate) fn parse_decimal_amount(text: &str, currency: Currency) -> Result<u128, ItemError> {
-    let minor = parse_decimal(text, currency.decimals()).map_err(|error| {
+    let minor = parse_scaled_decimal(text, currency.decimals()).map_err(|error| {
         let message = match error {
             DecimalError::Malformed => message!("error-amount-is-malformed", text = excerpt(text)),
             DecimalError::TooManyDecimals => {
@@ -290,6 +285,20 @@ const ASSIGNED_ID_LIMIT: u128 = 10_u128.pow(30);
 /// hexadecimal digits. Both fit the 34 characters that ISO 20022 allows for an account.
 pub fn format_id(id: u128) -> String {
     if id < ASSIGNED_ID_LIMIT { id.to_string() } else { format!("0x{id:032x}") }
+}
+
+/// The prefix that imports added to an account name when deriving its id.
+const IMPORT_PREFIX: &str = "account\u{1f}";
+
+/// Returns the ids that earlier releases derived from an IBAN under a namespace: as typed, without spaces,
+/// and in groups of four.
+pub(crate) fn legacy_ids(namespace: &Uuid, name: &str) -> Vec<u128> {
+    let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
+    let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
+    let spellings = [name.to_owned(), groups.concat(), groups.join(" ")];
+    let id = |text: String| Uuid::new_v5(namespace, text.as_bytes()).as_u128();
+    let ids = spellings.into_iter().flat_map(|name| [id(name.clone()), id(format!("{IMPORT_PREFIX}{name}"))]);
+    ids.collect()
 }
 
 /// Truncates and escapes client input for use in a message.

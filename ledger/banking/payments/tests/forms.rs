@@ -161,5 +161,10 @@ fn resaved_rules_parse_identically() {
             7
         );
     }
-    assert!(PaymentFileRules::decode(&windows_1252(text)).unwrap_err().contains("save the file as UTF-8"));
+    assert!(
+        PaymentFileRules::decode(&windows_1252(text))
+            .unwrap_err()
+            .to_string()
+            .contains("save the file as UTF-8")
+    );
 }

@@ -4,6 +4,7 @@
 
 use crate::text::{EncodingError, TextEncoding, TextReader};
 use serde::de::DeserializeOwned;
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -55,15 +56,31 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
 }
 
+/// An error in TOML settings. It shows the parser's message with the line number, and names any look-alike
+/// character on that line.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TomlError {
+    error: Box<toml::de::Error>,
+    hint: Option<String>,
+}
+
+impl fmt::Display for TomlError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.error.to_string().trim_end())?;
+        self.hint.as_ref().map_or(Ok(()), |hint| write!(f, "\n{hint}"))
+    }
+}
+
+impl std::error::Error for TomlError {}
+
 /// Parses TOML settings.
 ///
 /// # Errors
-/// Returns the parser's message with the line number, and names any look-alike character on that line.
-pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+/// Returns an error if the text is not TOML or does not match `T`.
+pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, TomlError> {
     toml::from_str(text).map_err(|error: toml::de::Error| {
-        let message = error.to_string().trim_end().to_owned();
         let hint = error.span().and_then(|span| confusable_hint(text, span.start));
-        hint.map_or(message.clone(), |hint| format!("{message}\n{hint}"))
+        TomlError { error: Box::new(error), hint }
     })
 }
 
@@ -108,6 +125,7 @@ mod tests {
 
     fn read(bytes: &[u8]) -> Result<Rule, String> {
         from_toml(&read_document(bytes).map_err(|error| error.to_string())?)
+            .map_err(|error| error.to_string())
     }
 
     #[test]

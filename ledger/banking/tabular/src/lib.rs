@@ -41,7 +41,7 @@ mod table;
 mod text;
 
 pub use amount::{AmountError, AmountErrorKind, AmountFormat, SeparatorDetector, Separators};
-pub use document::{NotUtf8Error, confusable_hint, from_toml, read_document, read_document_file};
+pub use document::{NotUtf8Error, TomlError, confusable_hint, from_toml, read_document, read_document_file};
 pub use name::{canonical_name, is_total_label, normalize_preserving_case, same_name};
 pub use number::{
     IntegerFormat, is_scientific_notation, pad_with_zeros, parse_formatted_integer, strip_leading_zeros,

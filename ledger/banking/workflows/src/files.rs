@@ -34,7 +34,7 @@ use fen_payments::preview::{PredictedRejections, preview_items};
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::{self, DuplicateReport};
 use fen_payments::report::{lines, status_report};
-use fen_payments::rules::PaymentFileRules;
+use fen_payments::rules::{PaymentFileRules, RulesError};
 use fen_payments::run::RunResult;
 use fen_payments::texts::{RemittanceInfo, RemittanceStore};
 use fen_payments::uploads;
@@ -137,8 +137,8 @@ impl LoadedRules {
     /// Parses rules.
     ///
     /// # Errors
-    /// Returns an error message that includes the location.
-    pub fn parse_rules(bytes: &[u8]) -> Result<Self, String> {
+    /// Returns an error that includes the location.
+    pub fn parse_rules(bytes: &[u8]) -> Result<Self, RulesError> {
         let text = PaymentFileRules::decode(bytes)?;
         Ok(Self { rules: PaymentFileRules::parse(&text)?, text })
     }

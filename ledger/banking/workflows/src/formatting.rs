@@ -1,6 +1,8 @@
 //! Formatting and parsing for users, in addition to [`fen_terms::shown`]: entered amounts, balances, short
 //! ids and percentages.
 
+pub use fen_json::parse_id;
+
 use fen_book::{Account, AccountFlags, TransferId};
 use fen_ledger::Total;
 use fen_terms::shown::{currency, decimal, unsigned_money};
@@ -65,15 +67,6 @@ pub fn format_id(id: u128) -> String {
     u64::try_from(id).map_or_else(|_| uuid::Uuid::from_u128(id).to_string(), |short| short.to_string())
 }
 
-/// Parses an id: decimal, `0x` hexadecimal or a UUID.
-///
-/// # Errors
-/// Returns an error message if the text is not a valid id.
-pub fn parse_id(text: &str) -> Result<u128, String> {
-    let text = fen_json::Json::Text(std::borrow::Cow::Borrowed(text));
-    fen_json::id(&text, &fen_json::FieldPath::Root).map_err(|error| error.reason)
-}
-
 /// Returns whether a transfer's id is meaningful to users. The ids of the bank's internal transfers are not.
 pub fn has_user_id(id: TransferId) -> bool {
     id.get() >> 64 != u128::from(u64::MAX)
@@ -107,7 +100,7 @@ mod tests {
     fn ids_are_short_or_uuids() {
         assert_eq!(format_id(4711), "4711");
         assert_eq!(format_id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
-        assert_eq!(parse_id("0x1267"), Ok(4711));
+        assert_eq!(parse_id("0x1267").unwrap(), 4711);
         assert!(parse_id("anna").is_err());
     }
 

@@ -7,6 +7,7 @@ use crate::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementCommand};
 use crate::agreement::status::AgreementStatus;
 use crate::behaviour::Behaviour;
 use crate::callers::NAME_MAX;
+use crate::error::DecodeError;
 use crate::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
 use crate::opening::{AccountOpening, ChainEnd, LimitChange};
 use crate::payment_files::{BatchOrder, BatchReply};
@@ -131,6 +132,11 @@ impl<'a> Command<'a> {
     /// # Errors
     /// Returns an error message if the kind and body are not a valid command in this release.
     pub fn decode(number: u16, body: &'a [u8]) -> Result<Self, String> {
+        Self::parse(number, body).map_err(|error| error.to_string())
+    }
+
+    fn parse(number: u16, body: &'a [u8]) -> Result<Self, DecodeError> {
+        let bytes = body.len();
         let command = match number {
             kind::PULSE if body.is_empty() => Command::Pulse,
             kind::CREATE_ACCOUNTS => Command::CreateAccounts(decode_events(body)?),
@@ -142,37 +148,29 @@ impl<'a> Command<'a> {
             kind::SET_LIMITS => Command::SetLimits(decode_events(body)?),
             kind::END_CHAINS => Command::EndChains(decode_events(body)?),
             kind::LOANS => {
-                LoanCommand::check(body)?;
+                LoanCommand::validate(body)?;
                 Command::Loans(body)
             }
             kind::BATCH => {
-                BatchOrder::decode(body)?;
+                BatchOrder::parse(body)?;
                 Command::Batch(body)
             }
             kind::AGREEMENTS => {
-                AgreementCommand::decode(body)?;
+                AgreementCommand::parse(body)?;
                 Command::Agreements(body)
             }
             kind::BEHAVE => Command::Behave(
-                Behaviour::ref_from_bytes(body)
-                    .map_err(|_| format!("{} bytes are not a valid behaviour version", body.len()))?,
+                Behaviour::ref_from_bytes(body).map_err(|_| DecodeError::BehaviourVersion { bytes })?,
             ),
             kind::CALLER => {
                 let name = core::str::from_utf8(body).ok().filter(|name| name.len() <= NAME_MAX);
-                Command::Caller(
-                    name.ok_or_else(|| format!("{} bytes are not a valid caller name", body.len()))?,
-                )
+                Command::Caller(name.ok_or(DecodeError::CallerName { bytes })?)
             }
-            _ => {
-                return Err(format!(
-                    "kind {number} with {} bytes is not a valid command in this release",
-                    body.len()
-                ));
-            }
+            _ => return Err(DecodeError::UnknownKind { kind: number, bytes }),
         };
         let (count, max) = (command.event_count(), command.event_count_max());
         if count > max {
-            return Err(format!("{count} events in one command; at most {max} are allowed"));
+            return Err(DecodeError::TooManyEvents { count, max });
         }
         Ok(command)
     }
@@ -232,10 +230,9 @@ impl<'a> Command<'a> {
     }
 }
 
-fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
-    <[T]>::ref_from_bytes(body).map_err(|_| {
-        format!("{} bytes are not a whole number of aligned {}-byte records", body.len(), size_of::<T>())
-    })
+fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], DecodeError> {
+    <[T]>::ref_from_bytes(body)
+        .map_err(|_| DecodeError::Records { bytes: body.len(), record_bytes: size_of::<T>() })
 }
 
 /// The results of a command, in the order of its events.

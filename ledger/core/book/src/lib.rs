@@ -43,6 +43,9 @@ pub mod customer;
 mod day_end_item;
 pub mod decision;
 pub mod deposit;
+mod error;
+#[cfg(feature = "fault-injection")]
+pub mod fault_injection;
 mod history;
 pub mod home;
 pub mod journal;
@@ -61,8 +64,6 @@ pub mod pages;
 pub mod payment_files;
 pub mod pendings;
 mod plan;
-#[cfg(feature = "planted")]
-pub mod planted;
 mod post;
 pub mod prefetch;
 pub mod purpose;

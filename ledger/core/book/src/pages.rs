@@ -22,7 +22,7 @@ mod tiered;
 mod tiered_tests;
 
 pub(crate) use storage::CachedPageSource;
-pub use storage::PageSource;
+pub use storage::{PageSource, PageSourceError};
 pub(crate) use tiered::{AnyTieredTable, TieredTable};
 
 use crate::packed::PackedPage;

@@ -15,7 +15,7 @@
 //! [`Book::storage_failure`](crate::Book::storage_failure) returns the reason. If that happens during a command,
 //! the book is partly changed: the owner must discard it, and must not skip the command.
 
-pub use crate::pages::PageSource;
+pub use crate::pages::{PageSource, PageSourceError};
 
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
@@ -58,6 +58,24 @@ pub(crate) struct RecordRetirementState {
     pub(crate) swept_on: Option<Day>,
     /// The business date on which the running sweep began, unless it has deferred work.
     pub(crate) sweeping_on: Option<Day>,
+}
+
+/// An error from reading a checkpoint's list of retired records.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RetiredListError {
+    /// A page of the list cannot be read.
+    #[error(transparent)]
+    Read(PageSourceError),
+    /// The list cannot be decoded.
+    #[error("the list of retired records in the checkpoint is corrupt")]
+    Corrupt,
+    /// A newer release wrote the list.
+    #[error("the list of retired records has format {version}, from a newer release")]
+    NewerFormat {
+        /// The list's format version.
+        version: u8,
+    },
 }
 
 /// The pages of a checkpoint that a restore does not need.
@@ -113,10 +131,11 @@ impl RecordRetirementState {
         &mut self,
         source: Arc<dyn PageSource>,
         mut tables: TieredTables<'_>,
-    ) -> Result<SkippedPages, String> {
+    ) -> Result<SkippedPages, RetiredListError> {
         let (mut bytes, mut skipped) = (Vec::new(), SkippedPages::default());
         for page in 0..u32::MAX {
-            let Some(more) = source.read(Table::Retirement.number(), page)? else { break };
+            let more = source.read(Table::Retirement.number(), page).map_err(RetiredListError::Read)?;
+            let Some(more) = more else { break };
             bytes.extend(more);
         }
         let mut reader = FieldReader::new(&bytes);
@@ -125,15 +144,11 @@ impl RecordRetirementState {
             Some(LAYOUT_VERSION) => {
                 for (number, table) in &mut tables {
                     let absent = table.decode_layout(&mut reader);
-                    let absent = absent.ok_or("the list of retired records in the checkpoint is corrupt")?;
+                    let absent = absent.ok_or(RetiredListError::Corrupt)?;
                     skipped.absent.insert(number.number(), absent);
                 }
             }
-            Some(version) => {
-                return Err(format!(
-                    "the list of retired records has format {version}, from a newer release"
-                ));
-            }
+            Some(version) => return Err(RetiredListError::NewerFormat { version }),
         }
         self.switch_to_checkpoint(source, tables);
         Ok(skipped)

@@ -15,6 +15,7 @@ use crate::collections::{CollectionCaseRegister, CollectionTables};
 use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
 use crate::deposit::value_days::PackedTable;
+use crate::error::RestoreError;
 use crate::journal::{Chunk, OpeningBalance, PartPost};
 use crate::loan::loans::Loans;
 use crate::loan::{LoanTableRecordCounts, LoanTables};
@@ -27,11 +28,10 @@ use crate::quantity::Timestamp;
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::RestoredIndex;
 use crate::retirement::{
-    PageSource, RecordRetirementState, SkippedPages, TieredTables, describes_retirement,
+    PageSource, RecordRetirementState, RetiredListError, SkippedPages, TieredTables, describes_retirement,
 };
 use crate::tail::Tail;
 use crate::transfer::Transfer;
-use core::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
@@ -235,16 +235,11 @@ impl Restore {
     /// # Errors
     /// Returns an error message if another release wrote the book in a different format.
     pub fn of(header: &Header) -> Result<Self, String> {
-        let age = match header.version.cmp(&SNAPSHOT_VERSION) {
-            Ordering::Less => "older",
-            Ordering::Equal => return Ok(Self::from_header(header)),
-            Ordering::Greater => "newer",
-        };
-        Err(format!(
-            "the checkpoint has book format {}, from a release {age} than this one, which reads \
-             format {SNAPSHOT_VERSION}: start the release that wrote it",
-            header.version
-        ))
+        if header.version != SNAPSHOT_VERSION {
+            let (found, supported) = (header.version, SNAPSHOT_VERSION);
+            return Err(RestoreError::UnsupportedFormat { found, supported }.to_string());
+        }
+        Ok(Self::from_header(header))
     }
 
     fn from_header(header: &Header) -> Self {
@@ -266,8 +261,8 @@ impl Restore {
     /// page, and omit the pages that it returns. Without this call, every record is loaded into memory.
     ///
     /// # Errors
-    /// Returns an error message if the list of retired records cannot be read.
-    pub fn skip_retired(&mut self, source: Arc<dyn PageSource>) -> Result<SkippedPages, String> {
+    /// Returns an error if the list of retired records cannot be read.
+    pub fn skip_retired(&mut self, source: Arc<dyn PageSource>) -> Result<SkippedPages, RetiredListError> {
         let [loans, facts, events, orders] = self.loan_tables.tiered_tables();
         let [claims, assignments] = self.receivables.tiered_tables();
         let tables: TieredTables<'_> = [
@@ -295,8 +290,12 @@ impl Restore {
     /// # Errors
     /// Returns an error message if the page has an unknown table, is out of order or has the wrong size.
     pub fn page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
+        self.add_page(table, page, bytes).map_err(|error| error.to_string())
+    }
+
+    fn add_page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), RestoreError> {
         if bytes.len() != PAGE_BYTES {
-            return Err(format!("page {page} of table {table} has {} bytes, not {PAGE_BYTES}", bytes.len()));
+            return Err(RestoreError::PageSize { table, page, bytes: bytes.len(), expected: PAGE_BYTES });
         }
         let expected = self.next.entry(table).or_default();
         if describes_retirement(table) {
@@ -307,7 +306,7 @@ impl Restore {
             }
         }
         if *expected != page {
-            return Err(format!("table {table} has page {page} where page {expected} was expected"));
+            return Err(RestoreError::PageOutOfOrder { table, page, expected: *expected });
         }
         *expected = page.saturating_add(1);
         match Table::from_number(table) {
@@ -341,13 +340,13 @@ impl Restore {
             Some(Table::DepositSteps) => self.deposit_steps.restore_page(bytes),
             Some(Table::ValueDays) => self.value_days.restore_page(bytes),
             Some(Table::Behaviour) => {
-                let (version, callers) = Behaviour::read_from_prefix(bytes)
-                    .map_err(|_| "the behaviour version must be two bytes")?;
+                let (version, callers) =
+                    Behaviour::read_from_prefix(bytes).map_err(|_| RestoreError::BehaviourVersion)?;
                 self.behaviour = version;
                 self.callers = CallerTrackingState::read(callers).unwrap_or_default();
             }
             Some(Table::Retirement | Table::RetiredIds) => {}
-            None => return Err(format!("table {table} is unknown to this release")),
+            None => return Err(RestoreError::UnknownTable { table }),
         }
         Ok(())
     }
@@ -356,15 +355,18 @@ impl Restore {
     ///
     /// # Errors
     /// Returns an error message if the header and the pages are inconsistent.
-    pub fn finish(mut self) -> Result<Book, String> {
+    pub fn finish(self) -> Result<Book, String> {
+        self.assemble().map_err(|error| error.to_string())
+    }
+
+    fn assemble(mut self) -> Result<Book, RestoreError> {
         fn finish_table<T: Record, const N: usize>(
-            name: &str,
+            name: &'static str,
             table: &mut PagedTable<T, N>,
-            len: u64,
-        ) -> Result<(), String> {
-            let len = usize::try_from(len)
-                .map_err(|_| format!("{len} {name} do not fit in this machine's memory"))?;
-            if table.restore_len(len) { Ok(()) } else { Err(format!("the pages do not hold {len} {name}")) }
+            count: u64,
+        ) -> Result<(), RestoreError> {
+            let count = usize::try_from(count).map_err(|_| RestoreError::TableTooLarge { name, count })?;
+            if table.restore_len(count) { Ok(()) } else { Err(RestoreError::RecordCount { name, count }) }
         }
         let header = self.header;
         finish_table("accounts", &mut self.accounts, header.accounts)?;
@@ -375,18 +377,14 @@ impl Restore {
         finish_table("partial posts", &mut self.part_posts, header.part_posts)?;
         let loan_bytes = usize::try_from(header.loan_bytes).unwrap_or(usize::MAX);
         let loans = self.loans.get(..loan_bytes);
-        let loans = loans.ok_or_else(|| format!("the pages do not hold {loan_bytes} bytes of loans"))?;
+        let loans = loans.ok_or(RestoreError::LoanBytes { bytes: loan_bytes })?;
         if !self.loan_tables.finish() {
-            return Err(format!("the pages do not hold {} loans and their commands", header.loans));
+            return Err(RestoreError::LoanCount { count: header.loans });
         }
         let accounts = Accounts::restore(self.accounts, self.limits, self.account_ids.finish());
         let mut loans = Loans::restore(loans, self.loan_tables, &accounts)?;
         loans.behaviour = self.behaviour;
-        let slot = |id, number: usize| {
-            accounts
-                .slot_of(id)
-                .ok_or_else(|| format!("record {number} of the open chunk references an unknown account"))
-        };
+        let slot = |id, record| accounts.slot_of(id).ok_or(RestoreError::UnknownAccount { record });
         let mut slots = Vec::with_capacity(crate::CHUNK_RECORDS);
         for (number, record) in self.records.iter().enumerate() {
             slots.push(if record.debit_account_id.is_zero() {
@@ -405,7 +403,7 @@ impl Restore {
             tail: Tail::restore(chunk, header.last_transfer_stamp),
             accounts,
             loans,
-            batches: Batches::from_bytes(&self.batches)?,
+            batches: Batches::restore(&self.batches)?,
             callers: self.callers,
             purposes: Purposes::restore(&self.purposes)?,
             microfinance: MicrofinanceRegister::restore(&self.microfinance)?,

@@ -16,7 +16,7 @@ mod decisions;
 mod deposits;
 mod early_settlement;
 mod funders;
-#[cfg(feature = "planted")]
+#[cfg(feature = "fault-injection")]
 mod lists;
 mod loan_corrected;
 mod loan_daily_interest;

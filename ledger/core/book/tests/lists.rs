@@ -1,9 +1,9 @@
 //! Tests that the audit detects a borrower whose loans are not on a single list.
 
 use crate::world::{LoanTestWorld, date, microloan, opening};
+use fen_book::fault_injection::inject_borrower_lists;
 use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::loan::status::LoanStatus;
-use fen_book::planted::inject_borrower_lists;
 
 #[test]
 fn audit_detects_broken_borrower_list() {

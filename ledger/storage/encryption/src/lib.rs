@@ -4,7 +4,9 @@
 //! that are written sequentially and read at arbitrary offsets, such as payment files.
 
 pub mod chunked;
+mod error;
 pub mod keys;
 
 pub use chunked::{EncryptedWriter, FileContent};
+pub use error::{CipherError, LoadKeysError, ParseKeysError};
 pub use keys::Keys;

@@ -27,7 +27,7 @@ mod url;
 pub use archive_disk::{create_exclusive, open_archive};
 pub use bucket::Bucket;
 pub use history::{has_history_url, set_history_url, with_remote_history};
-pub use probe::{check_mount, probe_storage_guarantees};
+pub use probe::{ProbeError, check_mount, probe_storage_guarantees};
 pub use url::open_bucket;
 
 use fen_encryption::Keys;

@@ -7,7 +7,7 @@ use crate::archive_disk::create_exclusive;
 use crate::memory_file::read_all;
 use fen_store::disk::Disk;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The type or source of a mount, as the kernel lists it, and the product's name.
 const BUCKET_MOUNTS: [(&str, &str); 7] = [
@@ -20,8 +20,39 @@ const BUCKET_MOUNTS: [(&str, &str); 7] = [
     ("blobfuse2", "BlobFuse"),
 ];
 
+/// A location that does not give the required guarantees.
+#[derive(Debug, thiserror::Error)]
+pub enum ProbeError {
+    /// The location is on a mounted bucket.
+    #[error(
+        "{} is a bucket mounted with {product}, which does not guarantee that a synced file is durable and visible \
+         to other machines: use an s3:// URL or a network file system",
+        location.display()
+    )]
+    MountedBucket {
+        /// The location that was checked.
+        location: PathBuf,
+        /// The product that provides the mount.
+        product: &'static str,
+    },
+    /// The storage violated a guarantee.
+    #[error("the storage does not support {guarantee}")]
+    Unsupported {
+        /// The guarantee's name.
+        guarantee: &'static str,
+    },
+    /// An operation failed while a guarantee was being checked.
+    #[error("the storage failed the check for {guarantee}: {source}")]
+    Io {
+        /// The guarantee's name.
+        guarantee: &'static str,
+        /// The underlying I/O error.
+        source: io::Error,
+    },
+}
+
 /// Rejects a directory on a mounted bucket. The directory need not exist yet.
-pub fn check_mount(location: &Path) -> Result<(), String> {
+pub fn check_mount(location: &Path) -> Result<(), ProbeError> {
     if crate::is_url(location) {
         return Ok(());
     }
@@ -30,13 +61,8 @@ pub fn check_mount(location: &Path) -> Result<(), String> {
         return Ok(());
     };
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    bucket_mount(&mounts, &directory).map_or(Ok(()), |product| {
-        Err(format!(
-            "{} is a bucket mounted with {product}, which does not guarantee that a synced file is durable and visible \
-             to other machines: use an s3:// URL or a network file system",
-            location.display()
-        ))
-    })
+    bucket_mount(&mounts, &directory)
+        .map_or(Ok(()), |product| Err(ProbeError::MountedBucket { location: location.to_owned(), product }))
 }
 
 /// Returns the product that provides a directory, if it is a mounted bucket.
@@ -53,7 +79,7 @@ pub(crate) fn bucket_mount(mounts: &str, directory: &Path) -> Option<&'static st
 
 /// Exercises an existing directory with a temporary file. The error names the first guarantee that it lacks.
 /// Concurrent callers need different `writer` numbers.
-pub fn probe_storage_guarantees(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), String> {
+pub fn probe_storage_guarantees(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), ProbeError> {
     let name = format!("probe-{writer}");
     let (path, draft) = (directory.join(&name), directory.join(format!("draft-{}", u64::MAX - writer)));
     let holds = |content: &[u8]| Ok(read_all(&*disk.open(&path)?)? == content);
@@ -88,10 +114,10 @@ pub fn probe_storage_guarantees(disk: &dyn Disk, directory: &Path, writer: u64) 
     checked
 }
 
-fn require_guarantee(guarantee: &str, observed: io::Result<bool>) -> Result<(), String> {
+fn require_guarantee(guarantee: &'static str, observed: io::Result<bool>) -> Result<(), ProbeError> {
     match observed {
         Ok(true) => Ok(()),
-        Ok(false) => Err(format!("the storage does not support {guarantee}")),
-        Err(error) => Err(format!("the storage failed the check for {guarantee}: {error}")),
+        Ok(false) => Err(ProbeError::Unsupported { guarantee }),
+        Err(source) => Err(ProbeError::Io { guarantee, source }),
     }
 }

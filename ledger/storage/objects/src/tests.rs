@@ -8,7 +8,7 @@ use crate::history::{HistoryBucket, HistoryDisk};
 use crate::memory_file::read_all;
 use crate::probe::bucket_mount;
 use crate::url::parse_url;
-use crate::{create_exclusive, probe_storage_guarantees};
+use crate::{ProbeError, create_exclusive, probe_storage_guarantees};
 use fen_encryption::Keys;
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::log_archive::{read, write_file_atomically};
@@ -105,7 +105,7 @@ fn the_probe_accepts_only_storage_with_conditional_writes() {
     {
         let (disk, fence) = (ArchiveDisk::new(backend, keys), Path::new("c/fence"));
         disk.create_dir(Path::new("c")).unwrap();
-        assert_eq!(probe_storage_guarantees(&disk, Path::new("c"), 1), Ok(()));
+        probe_storage_guarantees(&disk, Path::new("c"), 1).unwrap();
         create_exclusive(&disk, fence, b"north").unwrap();
         assert_eq!(
             create_exclusive(&disk, fence, b"south").unwrap_err().kind(),
@@ -116,10 +116,9 @@ fn the_probe_accepts_only_storage_with_conditional_writes() {
     }
     let careless = Arc::new(MemoryBucket { ignores_conditions: true, ..MemoryBucket::default() });
     let disk = ArchiveDisk::new(ArchiveBackend::Bucket(careless), Some(test_keys("1")));
-    assert_eq!(
-        probe_storage_guarantees(&disk, Path::new("c"), 1).unwrap_err(),
-        "the storage does not support conditional writes"
-    );
+    let error = probe_storage_guarantees(&disk, Path::new("c"), 1).unwrap_err();
+    assert!(matches!(error, ProbeError::Unsupported { .. }), "{error:?}");
+    assert_eq!(error.to_string(), "the storage does not support conditional writes");
 }
 
 #[test]

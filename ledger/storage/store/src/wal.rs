@@ -40,7 +40,7 @@ mod spares;
 mod tests;
 mod writer;
 
-pub use error::WalError;
+pub use error::{VisitError, WalError};
 pub use frame::compute_body_checksum;
 pub use index::{EntryLocation, GroupIndex, LogGapError};
 pub use reader::{StoredEntry, WalReader};

@@ -1,6 +1,7 @@
 //! `fen audit`: queries the audit streams of all nodes.
 
 use super::{send_request, unexpected_reply};
+use crate::argument_error::ArgumentError;
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
@@ -47,11 +48,8 @@ pub(crate) struct Arguments {
     reach: ClusterArgs,
 }
 
-fn parse_operation(text: &str) -> Result<Operation, String> {
-    let valid_names =
-        || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
-    Operation::from_name(text)
-        .ok_or_else(|| format!("'{text}' is not an operation; valid operations are {}", valid_names()))
+fn parse_operation(text: &str) -> Result<Operation, ArgumentError> {
+    Operation::from_name(text).ok_or_else(|| ArgumentError::Operation { text: text.to_owned() })
 }
 
 /// Runs the command.

@@ -1,5 +1,6 @@
 //! `fen account open`: opens a customer account or one of the bank's own.
 
+use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
@@ -38,15 +39,11 @@ pub(crate) struct Arguments {
     books: LedgerArguments,
 }
 
-fn parse_currency(code: &str) -> Result<Currency, String> {
+fn parse_currency(code: &str) -> Result<Currency, ArgumentError> {
     let currency = Currency::from_code(&code.to_uppercase());
-    let currency = currency.ok_or_else(|| {
-        translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::LISTED_ON)
-    })?;
+    let currency = currency.ok_or_else(|| ArgumentError::AccountCurrency { code: code.to_owned() })?;
     match currency.replaced_by() {
-        Some(new) => {
-            Err(translate!("cli-account-was-replaced-by", currency, successor = new, currency_to_use = new))
-        }
+        Some(successor) => Err(ArgumentError::ReplacedCurrency { currency, successor }),
         None => Ok(currency),
     }
 }

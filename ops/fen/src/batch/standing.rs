@@ -3,6 +3,7 @@
 
 use super::erase::print_erased;
 use super::{BatchLocation, file_failure, load_processing_rules, payment_files_failure, show_progress};
+use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, user_name_parser};
@@ -102,7 +103,7 @@ struct CreateInstructionArguments {
 const PERIOD_UNIT_NAMES: [(&str, PeriodUnit); 3] =
     [("day", PeriodUnit::Day), ("week", PeriodUnit::Week), ("month", PeriodUnit::Month)];
 
-fn parse_period(text: &str) -> Result<Period, String> {
+fn parse_period(text: &str) -> Result<Period, ArgumentError> {
     let digits = text.len() - text.trim_start_matches(|digit: char| digit.is_ascii_digit()).len();
     let (number, unit) = text.split_at(digits);
     let unit = unit.strip_suffix('s').unwrap_or(unit);
@@ -110,7 +111,7 @@ fn parse_period(text: &str) -> Result<Period, String> {
     let every = if number.is_empty() { Some(1) } else { number.parse().ok().filter(|every| *every > 0) };
     match (unit, every) {
         (Some(unit), Some(every)) => Ok(Period { unit, every }),
-        _ => Err(translate!("cli-batch-expected-day-week-or-month-or-multiple")),
+        _ => Err(ArgumentError::StandingOrderPeriod),
     }
 }
 

@@ -116,7 +116,7 @@ pub(super) fn backup_error(error: BackupError) -> Failure {
         BackupError::Client(error) => client_failure(error),
         BackupError::File { .. } => Failure::unreachable(error.to_string()),
         BackupError::Rejected(reason) => Failure::rejected(reason),
-        BackupError::Corrupt(_) => Failure::rejected(error.to_string()).with_help(
+        BackupError::Corrupt(_) => Failure::rejected(error).with_help(
             "fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
         ),
     }
@@ -204,7 +204,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
 /// Runs `fen cluster restore`.
 pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(), Failure> {
     let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
+    let configs = configs.map_err(Failure::usage)?;
     let bar = progress::bytes_bar("restore", 0);
     let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);

@@ -69,7 +69,7 @@ pub(super) struct RevokeCertificateArguments {
 /// Runs `fen cluster issue`.
 pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Result<(), Failure> {
     let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
+    let configs = configs.map_err(Failure::usage)?;
     let authority = CaDirectory::open_or_create(&options.authority).map_err(ca_failure)?;
     let mut lines = Vec::new();
     if authority.is_new {

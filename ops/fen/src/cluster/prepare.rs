@@ -75,7 +75,7 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
     for (node, host) in (1..).zip(&options.hosts) {
         let file = dir.join(format!("node-{node}")).join("node.toml");
         write(&file, &fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive))?;
-        let config = Config::read(&file).map_err(|error| Failure::usage(error.to_string()))?;
+        let config = Config::read(&file).map_err(Failure::usage)?;
         authority.issue_node(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
     }
     let operator = dir.join("operator");

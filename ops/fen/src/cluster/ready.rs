@@ -32,7 +32,7 @@ pub(super) struct ReadinessArguments {
 }
 
 pub(super) fn run(arguments: &ReadinessArguments, json: bool) -> Result<Exit, Failure> {
-    let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
+    let config = Config::read(&arguments.config).map_err(Failure::usage)?;
     let address = config.watch_address.ok_or_else(|| {
         Failure::usage("the configuration has no watch_address")
             .with_help("add watch_address = \"127.0.0.1:7201\" and restart the node")

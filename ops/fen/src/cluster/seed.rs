@@ -28,7 +28,7 @@ pub(super) fn run(arguments: &SeedArguments, json: bool) -> Result<Exit, Failure
     if !matches!(arguments.command.first().map(String::as_str), Some("restore" | "follow")) {
         return Err(Failure::usage("the command must be restore or follow"));
     }
-    let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
+    let config = Config::read(&arguments.config).map_err(Failure::usage)?;
     if has_data(&config.data)? {
         print_stdout(&if json {
             format!("{}\n", serde_json::json!({"node": config.node, "skipped": true}))

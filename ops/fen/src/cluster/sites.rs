@@ -64,7 +64,7 @@ impl StandbySiteConfig {
     fn read(file: &Path) -> Result<Self, Failure> {
         let invalid = |reason: String| Failure::usage(format!("{}: {reason}", file.display()));
         let text = fen_tabular::read_document_file(file).map_err(|error| invalid(error.to_string()))?;
-        let site: Self = fen_tabular::from_toml(&text).map_err(invalid)?;
+        let site: Self = fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?;
         if site.site.trim().is_empty() || site.nodes.is_empty() {
             return Err(invalid("site and nodes: a standby needs a name and at least one node".to_owned()));
         }
@@ -83,7 +83,7 @@ impl StandbySiteConfig {
 pub(super) fn restore_standby_site(options: &FollowArguments, json: bool) -> Result<(), Failure> {
     let site = StandbySiteConfig::read(&options.file)?;
     let configs = site.nodes.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-    let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
+    let configs = configs.map_err(Failure::usage)?;
     let bar = progress::bytes_bar("follow", 0);
     let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);

@@ -174,8 +174,8 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
         author: arguments.author.clone(),
         text: arguments.text.clone(),
     };
-    if let Some((field, reason)) = note.validation_error() {
-        return Err(input::field_error(field, reason).into());
+    if let Some(error) = note.validation_error() {
+        return Err(input::field_error(error.field(), error.to_string()).into());
     }
     let change =
         (collections::borrower_customer_number(&case), CustomerDetails::default().with_contact_note(&note));

@@ -1,6 +1,7 @@
 //! `fen collections list`, `due` and `remind`.
 
 use super::selection::{LoanSelection, borrower_details, case_json, format_amount, format_report};
+use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::document::{self, DocumentOptions};
@@ -106,11 +107,11 @@ struct PageArguments {
     after: Option<ListCursor>,
 }
 
-fn parse_currency(code: &str) -> Result<u32, String> {
+fn parse_currency(code: &str) -> Result<u32, ArgumentError> {
     let currency = fen_terms::Currency::from_code(&code.to_ascii_uppercase());
     currency
         .map(fen_terms::Currency::number)
-        .ok_or_else(|| translate!("cli-collections-unknown-currency", code))
+        .ok_or_else(|| ArgumentError::CollectionsCurrency { code: code.to_owned() })
 }
 
 /// Runs `fen collections list`.

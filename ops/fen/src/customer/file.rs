@@ -199,7 +199,7 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
         match rows.next_row() {
             Ok(Some(row)) => batch.push(row),
             Ok(None) => is_finished = true,
-            Err(row) => reject(row),
+            Err((line, error)) => reject((line, error.to_string())),
         }
         if batch.len() >= IMPORT_BATCH_SIZE || (is_finished && !batch.is_empty()) {
             let (count, lagging) = store_rows(file.as_ref(), std::mem::take(&mut batch), &mut reject)

@@ -1,6 +1,7 @@
 //! `fen gl positions`, `revalue` and `exchange`: foreign currency commands.
 
 use super::{ChartArguments, format_total};
+use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order;
@@ -89,9 +90,9 @@ pub(super) struct CurrencyExchangeArguments {
 }
 
 /// Parses a percentage into parts per million.
-fn parse_percent_ppm(text: &str) -> Result<u128, String> {
+fn parse_percent_ppm(text: &str) -> Result<u128, ArgumentError> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS_PER_MILLION);
-    parts.ok_or_else(|| translate!("cli-gl-invalid-margin-use-percentage-like-0-5", text))
+    parts.ok_or_else(|| ArgumentError::Margin { text: text.to_owned() })
 }
 
 /// Formats the net balance, with a minus sign if it is not on the normal side.

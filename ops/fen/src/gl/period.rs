@@ -1,6 +1,7 @@
 //! Periods that are closed to value dates (a month, a quarter or a business year), and `fen gl reopen`.
 
 use super::ChartArguments;
+use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure};
 use crate::order::{CommandOutcome, print_outcome, submit_account_action};
 use clap::Args;
@@ -34,8 +35,8 @@ fn parse_month(text: &str) -> Option<(Day, Day)> {
 
 impl ReportPeriod {
     /// Parses `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let invalid = || translate!("cli-gl-invalid-period-use-2026-2026-11-2026", text);
+    pub(super) fn parse(text: &str) -> Result<Self, ArgumentError> {
+        let invalid = || ArgumentError::ReportPeriod { text: text.to_owned() };
         if let Some((from, to)) = text.split_once("..") {
             let ((first, _), (_, last)) = parse_month(from).zip(parse_month(to)).ok_or_else(invalid)?;
             return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(invalid()) };
@@ -124,7 +125,7 @@ mod tests {
         let from_april = ReportPeriod::parse("2026").unwrap().first_and_last_day(4).unwrap();
         assert_eq!(from_april, ["2026-04-01", "2027-03-31"].map(|day| Day::parse(day).unwrap()).into());
         for text in ["2027-03..2026-04", "2026-13", "2026-Q5", "2026-Q0", "November", "2026-11-01", ""] {
-            assert!(ReportPeriod::parse(text).unwrap_err().contains("2026-Q4"), "{text}");
+            assert!(ReportPeriod::parse(text).unwrap_err().to_string().contains("2026-Q4"), "{text}");
         }
     }
 }

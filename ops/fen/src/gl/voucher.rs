@@ -1,5 +1,6 @@
 //! `fen gl post` and `fen gl vouchers`: manual journal vouchers.
 
+use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -55,9 +56,9 @@ pub(super) struct ListVouchersArguments {
     books: LedgerArguments,
 }
 
-fn parse_voucher_line(text: &str) -> Result<(u128, String), String> {
+fn parse_voucher_line(text: &str) -> Result<(u128, String), ArgumentError> {
     let (account, amount) =
-        text.split_once('=').ok_or_else(|| translate!("cli-voucher-invalid-line", text))?;
+        text.split_once('=').ok_or_else(|| ArgumentError::VoucherLine { text: text.to_owned() })?;
     Ok((parse_id_or_iban(account)?, amount.to_owned()))
 }
 

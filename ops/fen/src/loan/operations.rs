@@ -186,9 +186,9 @@ pub(super) fn fetch_loan_ledger_code(
     connection: &dyn Connection,
     loan: &LoanResponse,
 ) -> Result<u32, Failure> {
-    Ok(require_account(connection, parse_id_or_iban(&loan.account_id).map_err(Failure::unreachable)?)?
-        .ledger
-        .get())
+    let account =
+        parse_id_or_iban(&loan.account_id).map_err(|error| Failure::unreachable(error.to_string()))?;
+    Ok(require_account(connection, account)?.ledger.get())
 }
 
 /// Rejects a date far from today as the first date of a new ledger, because it becomes the business date,

@@ -4,6 +4,7 @@ use super::common::{
     AccountArguments, LoanArguments, account_security, change_security, format_amount, parse_percent,
     pledge_table, send, show_security,
 };
+use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -117,8 +118,8 @@ struct CoverPolicyArguments {
     books: LedgerArguments,
 }
 
-fn parse_collateral_kind(text: &str) -> Result<CollateralKind, String> {
-    CollateralKind::from_name(text).ok_or_else(|| translate!("cli-microfinance-invalid-kind", text))
+fn parse_collateral_kind(text: &str) -> Result<CollateralKind, ArgumentError> {
+    CollateralKind::from_name(text).ok_or_else(|| ArgumentError::CollateralKind { text: text.to_owned() })
 }
 
 /// Runs the command.

@@ -1,5 +1,6 @@
 //! Arguments, lookups and output that the commands for takings loans and security share.
 
+use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -37,8 +38,8 @@ pub(super) struct AccountArguments {
     pub(super) books: LedgerArguments,
 }
 
-pub(super) fn parse_percent(text: &str) -> Result<Percent, String> {
-    Percent::parse(text).ok_or_else(|| translate!("cli-microfinance-invalid-percent", text))
+pub(super) fn parse_percent(text: &str) -> Result<Percent, ArgumentError> {
+    Percent::parse(text).ok_or_else(|| ArgumentError::Percent { text: text.to_owned() })
 }
 
 /// Formats an amount without its currency.

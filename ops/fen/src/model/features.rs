@@ -75,7 +75,8 @@ impl<'s> FeatureRowReader<'s> {
         };
         let table =
             TableReader::open(input, &form).map_err(|error| rejected(describe_table_error(&error)))?;
-        let columns = map_columns_to_features(table.header(), schema, &extra_columns).map_err(rejected)?;
+        let columns = map_columns_to_features(table.header(), schema, &extra_columns)
+            .map_err(|error| rejected(error.to_string()))?;
         let expected = extra_columns.expected.map(|name| {
             let column = table.find_column(name).map_err(|error| rejected(error.to_string()))?;
             column.ok_or_else(|| rejected(format!("column '{name}' does not exist")))
@@ -83,7 +84,7 @@ impl<'s> FeatureRowReader<'s> {
         let expected = expected.transpose()?;
         // `input` is already decoded, but the sample is read from the file again.
         let separators = detect_number_separators(path, &TableConfig { encoding, ..form }, schema, &columns)
-            .map_err(rejected)?;
+            .map_err(|error| rejected(error.to_string()))?;
         Ok(Self::Table(Box::new(TableSource { table, reader, columns, expected, separators })))
     }
 
@@ -104,12 +105,38 @@ fn read_error(subject: impl Display, error: &io::Error) -> Failure {
     }
 }
 
+/// A table that cannot be read as a model's features.
+#[derive(Debug, thiserror::Error)]
+enum FeatureTableError {
+    #[error("'{name}' appears twice in the header; --ignore skips columns by name")]
+    DuplicateColumn { name: String },
+    #[error(
+        "{} columns required by the model are missing (their cells may be empty): {}",
+        names.len(),
+        first_names(names)
+    )]
+    MissingColumns { names: Vec<String> },
+    #[error(
+        "the model has no feature named {}; use --ignore '{}' to skip it",
+        first_names(names),
+        names.join(",")
+    )]
+    UnknownColumns { names: Vec<String> },
+    #[error("some numbers have a decimal point ('{point}') and others a decimal comma ('{comma}')")]
+    MixedSeparators { point: String, comma: String },
+}
+
+/// Lists up to ten names.
+fn first_names(names: &[String]) -> String {
+    names[..names.len().min(10)].join(", ")
+}
+
 /// Maps columns to features. Spaces in a name match the underscores that `LightGBM` replaces them with.
 fn map_columns_to_features(
     header: &[String],
     schema: &FeatureSchema,
     extra_columns: &ExtraColumns,
-) -> Result<Vec<(usize, usize)>, String> {
+) -> Result<Vec<(usize, usize)>, FeatureTableError> {
     let find_canonical = |name: &str| {
         let canonical = canonical_name(name);
         let mut candidates = (0..schema.features().len())
@@ -123,26 +150,21 @@ fn map_columns_to_features(
     for (column_index, name) in header.iter().enumerate().filter(|(_, name)| !extra_columns.contains(name)) {
         match feature_index(name) {
             Some(feature_index) if columns.iter().any(|(_, mapped)| *mapped == feature_index) => {
-                return Err(format!("'{name}' appears twice in the header; --ignore skips columns by name"));
+                return Err(FeatureTableError::DuplicateColumn { name: name.clone() });
             }
             Some(feature_index) => columns.push((column_index, feature_index)),
-            None => unknown.push(name.as_str()),
+            None => unknown.push(name.clone()),
         }
     }
     let missing = schema.features().iter().enumerate();
     let missing =
         missing.filter(|(feature_index, _)| !columns.iter().any(|(_, mapped)| mapped == feature_index));
-    let missing: Vec<&str> = missing.map(|(_, feature)| feature.name.as_str()).collect();
-    let listed = |names: &[&str]| names.iter().take(10).copied().collect::<Vec<_>>().join(", ");
+    let missing: Vec<String> = missing.map(|(_, feature)| feature.name.clone()).collect();
     if !missing.is_empty() {
-        let (count, names) = (missing.len(), listed(&missing));
-        return Err(format!(
-            "{count} columns required by the model are missing (their cells may be empty): {names}"
-        ));
+        return Err(FeatureTableError::MissingColumns { names: missing });
     }
     if !unknown.is_empty() {
-        let (names, all) = (listed(&unknown), unknown.join(","));
-        return Err(format!("the model has no feature named {names}; use --ignore '{all}' to skip it"));
+        return Err(FeatureTableError::UnknownColumns { names: unknown });
     }
     Ok(columns)
 }
@@ -225,7 +247,7 @@ fn detect_number_separators(
     form: &TableConfig,
     schema: &FeatureSchema,
     columns: &[(usize, usize)],
-) -> Result<Separators, String> {
+) -> Result<Separators, FeatureTableError> {
     let point = Separators::from_decimal_separator('.');
     // A pipe cannot be read twice.
     let reopened = File::open(path).ok().filter(|file| file.metadata().is_ok_and(|file| file.is_file()));
@@ -240,8 +262,9 @@ fn detect_number_separators(
         let numbers = columns.iter().filter(|(_, feature_index)| is_number(feature_index));
         numbers.for_each(|(column, _)| seen.observe(row.cell(*column)));
     }
-    let detected = seen.separators().map_err(|[point, comma]| {
-        format!("some numbers have a decimal point ('{point}') and others a decimal comma ('{comma}')")
+    let detected = seen.separators().map_err(|[point, comma]| FeatureTableError::MixedSeparators {
+        point: point.to_owned(),
+        comma: comma.to_owned(),
     });
     Ok(detected?.unwrap_or(point))
 }

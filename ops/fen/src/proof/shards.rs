@@ -183,6 +183,17 @@ impl ShardProofClient {
     }
 }
 
+/// The reason why a shard has no root to compare with a digest.
+#[derive(Debug, thiserror::Error)]
+enum ShardRootError {
+    #[error("it belongs to a different ledger than shard {shard} of this cluster")]
+    OtherLedger { shard: u32 },
+    #[error("shard {shard}: {failure}")]
+    Request { shard: u32, failure: Failure },
+    #[error("{0}")]
+    MalformedRoot(Failure),
+}
+
 /// Returns a description of each mismatch between a cluster's shards and their signed digests.
 pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> Result<Vec<String>, Failure> {
     let shards = ShardProofClient::new(connection)?;
@@ -190,12 +201,12 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
     for (shard, head) in shards.block_on(shards.client.heads(0, false))? {
         let root = |digest: &Digest| {
             if digest.identity != head.identity {
-                return Err(format!("it belongs to a different ledger than shard {shard} of this cluster"));
+                return Err(ShardRootError::OtherLedger { shard });
             }
             let size = digest.head.size;
             let reply = shards.block_on(shards.client.consistency(shard, size, size));
-            let reply = reply.map_err(|failure| format!("shard {shard}: {failure}"))?;
-            let root = decode_root_hash(&reply.older_root).map_err(|failure| failure.to_string())?;
+            let reply = reply.map_err(|failure| ShardRootError::Request { shard, failure })?;
+            let root = decode_root_hash(&reply.older_root).map_err(ShardRootError::MalformedRoot)?;
             Ok((root, reply.records))
         };
         let (checked, found) = stored::check_digests_in(&stored::shard_digest_dir(digests, shard), root)?;

@@ -15,7 +15,7 @@ pub(super) fn sign_head(
     let digest = build_digest(head, key.public().name(), shard);
     let note = digest.sign(key);
     // Never publish a digest that fails verification, for example because its totals do not balance.
-    Digest::open(&note, key.public()).map_err(|error| Failure::rejected(error.to_string()))?;
+    Digest::open(&note, key.public()).map_err(Failure::rejected)?;
     Ok((digest, note))
 }
 

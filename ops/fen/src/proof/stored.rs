@@ -5,6 +5,7 @@ use crate::errors::ledger_stopped;
 use crate::exit::Failure;
 use fen_ledger::Ledger;
 use fen_proof::{Digest, TreeHash};
+use std::fmt::Display;
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -76,19 +77,16 @@ pub(crate) fn check_stored_digests(ledger: &Ledger, directory: &Path) -> Result<
         return Ok(Vec::new());
     }
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
-    let root = |digest: &Digest| {
-        let root = tree.root(digest.head.size).map_err(|error| error.to_string())?;
-        Ok((root, tree.size()))
-    };
+    let root = |digest: &Digest| tree.root(digest.head.size).map(|root| (root, tree.size()));
     check_digests_in(&dir, root).map(|(_, mismatches)| mismatches)
 }
 
 /// Checks every digest in a directory against the ledger. `root` returns the root over the records that a
 /// digest covers, and the ledger's record count. Returns the number of digests and a description of each
 /// mismatch.
-pub(super) fn check_digests_in(
+pub(super) fn check_digests_in<E: Display>(
     dir: &Path,
-    mut root: impl FnMut(&Digest) -> Result<(Option<TreeHash>, u64), String>,
+    mut root: impl FnMut(&Digest) -> Result<(Option<TreeHash>, u64), E>,
 ) -> Result<(usize, Vec<String>), Failure> {
     let (paths, mut mismatches) = (list_digest_paths(dir)?, Vec::new());
     let count = paths.len();

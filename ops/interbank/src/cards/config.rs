@@ -39,16 +39,20 @@ pub(super) fn parse_category(text: &str) -> Option<u16> {
     text.parse().ok().filter(|_| text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-impl TryFrom<String> for Categories {
-    type Error = String;
+#[derive(Debug, thiserror::Error)]
+#[error("`{text}` is not a merchant category such as \"5411\" or a range such as \"5812-5814\"")]
+struct CategoriesError {
+    text: String,
+}
 
-    fn try_from(text: String) -> Result<Self, String> {
+impl TryFrom<String> for Categories {
+    type Error = CategoriesError;
+
+    fn try_from(text: String) -> Result<Self, CategoriesError> {
         let (first, last) = text.split_once('-').unwrap_or((&text, &text));
         match (parse_category(first), parse_category(last)) {
             (Some(first), Some(last)) if first <= last => Ok(Self(first..=last)),
-            _ => Err(format!(
-                "`{text}` is not a merchant category such as \"5411\" or a range such as \"5812-5814\""
-            )),
+            _ => Err(CategoriesError { text }),
         }
     }
 }

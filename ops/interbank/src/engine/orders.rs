@@ -114,7 +114,7 @@ impl PaymentEngine {
         }
         let amount =
             order.amount.as_deref().map(|text| values::parse_scaled_decimal(text, rules.currency.decimals()));
-        let mut amount = amount.transpose().map_err(|cause| invalid("amount", cause))?;
+        let mut amount = amount.transpose().map_err(|cause| invalid("amount", &cause.to_string()))?;
         let loan = order
             .loan
             .as_deref()

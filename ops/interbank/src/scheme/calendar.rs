@@ -1,5 +1,6 @@
 //! A scheme's time zone and banking days.
 
+use super::error::ScheduleError;
 use jiff::civil::{Date, Weekday};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
@@ -78,19 +79,18 @@ fn easter_sunday(year: i16) -> Option<Date> {
 }
 
 impl TryFrom<CalendarFile> for SchemeCalendar {
-    type Error = String;
+    type Error = ScheduleError;
 
-    fn try_from(file: CalendarFile) -> Result<Self, String> {
+    fn try_from(file: CalendarFile) -> Result<Self, ScheduleError> {
         let time_zone =
-            TimeZone::get(&file.time_zone).map_err(|_| format!("unknown time zone '{}'", file.time_zone))?;
+            TimeZone::get(&file.time_zone).map_err(|_| ScheduleError::TimeZone(file.time_zone))?;
         let parse = |text: &String| {
-            NonBankingDayRule::parse(text)
-                .ok_or_else(|| format!("'{text}' is not a weekday, MM-DD, YYYY-MM-DD or easter+N"))
+            NonBankingDayRule::parse(text).ok_or_else(|| ScheduleError::NonBankingDay(text.clone()))
         };
         let closed = file.closed.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
         if Weekday::Monday.cycle_forward().take(7).all(|day| closed.contains(&NonBankingDayRule::Weekly(day)))
         {
-            return Err("the calendar has no banking days".to_owned());
+            return Err(ScheduleError::NoBankingDays);
         }
         Ok(Self { time_zone, closed })
     }

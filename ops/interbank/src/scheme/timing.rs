@@ -1,6 +1,7 @@
 //! Timeouts, settlement cycles and recall periods.
 
 use super::calendar::SchemeCalendar;
+use super::error::ScheduleError;
 use jiff::civil::{Date, Time};
 use jiff::{Timestamp, ToSpan};
 use serde::Deserialize;
@@ -74,20 +75,16 @@ struct CyclesFile {
 }
 
 impl TryFrom<CyclesFile> for Cycles {
-    type Error = String;
+    type Error = ScheduleError;
 
-    fn try_from(file: CyclesFile) -> Result<Self, String> {
+    fn try_from(file: CyclesFile) -> Result<Self, ScheduleError> {
         if let Some(interval) = file.every_ms {
             return Ok(Self::Every(interval));
         }
-        let parse = |text: &String| text.parse().map_err(|_| format!("'{text}' is not a time such as 14:30"));
+        let parse = |text: &String| text.parse().map_err(|_| ScheduleError::CutOff(text.clone()));
         let mut times = file.cut_offs.iter().map(parse).collect::<Result<Vec<Time>, _>>()?;
         times.sort_unstable();
-        if times.is_empty() {
-            Err("cycles need cut_offs or every_ms".to_owned())
-        } else {
-            Ok(Self::Daily(times))
-        }
+        if times.is_empty() { Err(ScheduleError::NoCycles) } else { Ok(Self::Daily(times)) }
     }
 }
 
@@ -122,13 +119,13 @@ pub enum RecallPeriod {
 }
 
 impl TryFrom<String> for RecallPeriod {
-    type Error = String;
+    type Error = ScheduleError;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self, ScheduleError> {
         match text.split_once(' ').map(|(count, unit)| (count.parse(), unit)) {
             Some((Ok(count @ 1..), "banking day" | "banking days")) => Ok(Self::BankingDays(count)),
             Some((Ok(count @ 1..), "month" | "months")) => Ok(Self::Months(count)),
-            _ => Err(format!("'{text}' is not a period such as '10 banking days' or '13 months'")),
+            _ => Err(ScheduleError::RecallPeriod(text)),
         }
     }
 }

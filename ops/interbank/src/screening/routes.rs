@@ -9,6 +9,7 @@ use fen_customers::DetailField;
 use fen_screening::{PayeeMatch, PreparedName, match_score};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::path::PathBuf;
 
 const CASES_PER_PAGE: usize = 200;
 
@@ -32,13 +33,32 @@ struct PayeeRequest {
     name: String,
 }
 
+/// An argument from which no request can be built.
+#[derive(Debug, thiserror::Error)]
+pub enum ScreeningRequestError {
+    /// A value cannot be part of a URL.
+    #[error("{field} must be 1 to 64 ASCII letters, digits, hyphens or underscores")]
+    PathSegment {
+        /// The name of the value.
+        field: &'static str,
+    },
+    /// A list file cannot be read.
+    #[error("{}: {source}", path.display())]
+    ListFile {
+        /// The file.
+        path: PathBuf,
+        /// The cause.
+        source: std::io::Error,
+    },
+}
+
 /// Checks a value that is part of a path.
-fn validate_path_segment<'a>(field: &str, text: &'a str) -> Result<&'a str, String> {
+fn validate_path_segment<'a>(field: &'static str, text: &'a str) -> Result<&'a str, ScreeningRequestError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     if (1..=64).contains(&text.len()) && text.bytes().all(is_allowed) {
         return Ok(text);
     }
-    Err(format!("{field} must be 1 to 64 ASCII letters, digits, hyphens or underscores"))
+    Err(ScreeningRequestError::PathSegment { field })
 }
 
 impl ScreeningService {
@@ -64,7 +84,8 @@ impl ScreeningService {
             }
             ("POST", ["lists", name]) => {
                 self.change_list(
-                    validate_path_segment("the name", name).map_err(ApiError::Invalid)?,
+                    validate_path_segment("the name", name)
+                        .map_err(|error| ApiError::Invalid(error.to_string()))?,
                     Some(request.body),
                     request.caller,
                 )?;
@@ -150,13 +171,16 @@ impl ScreeningService {
 }
 
 /// Returns the method, path and body of the request for a command.
-pub fn build_screening_request(command: &ScreeningAction) -> Result<(&'static str, String, Vec<u8>), String> {
+pub fn build_screening_request(
+    command: &ScreeningAction,
+) -> Result<(&'static str, String, Vec<u8>), ScreeningRequestError> {
     let get = |route: &str| ("GET", format!("/v1/screening/{route}"), Vec::new());
     let post = |route: &str, body: Vec<u8>| ("POST", format!("/v1/screening/{route}"), body);
     let bytes = |body: Value| body.to_string().into_bytes();
     Ok(match command {
         ScreeningAction::AddList { name, file } => {
-            let content = std::fs::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
+            let content = std::fs::read(file)
+                .map_err(|source| ScreeningRequestError::ListFile { path: file.clone(), source })?;
             post(&format!("lists/{}", validate_path_segment("the name", name)?), content)
         }
         ScreeningAction::RemoveList { name } => {

@@ -3,7 +3,7 @@
 
 use crate::engine::{OutboundMessage, PaymentEngine};
 use crate::error::InterbankError;
-use crate::http::{self, HttpClient, TlsIdentity};
+use crate::http::{self, HttpClient, HttpError, TlsIdentity};
 use axum::Router;
 use axum::body::Body;
 use axum::routing::post;
@@ -25,6 +25,17 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
 /// The statuses by which the clearing house rejects the message itself, so that a retry cannot succeed.
 const FINAL_STATUSES: [u16; 4] = [400, 409, 413, 422];
+
+/// A failed attempt to deliver a message.
+#[derive(Debug, thiserror::Error)]
+enum DeliveryError {
+    #[error(transparent)]
+    InvalidRequest(#[from] hyper::http::Error),
+    #[error(transparent)]
+    Http(#[from] HttpError),
+    #[error("the response has the status {0}")]
+    Status(u16),
+}
 
 /// See the module documentation.
 pub(crate) struct HttpsTransport {
@@ -75,15 +86,15 @@ impl HttpsTransport {
         Ok(())
     }
 
-    async fn deliver(&self, message: &OutboundMessage) -> Result<(), String> {
+    async fn deliver(&self, message: &OutboundMessage) -> Result<(), DeliveryError> {
         let request = Request::post(self.url.clone()).header(CONTENT_TYPE, "application/xml");
-        let request = request.body(Full::new(message.bytes.clone())).map_err(|error| error.to_string())?;
+        let request = request.body(Full::new(message.bytes.clone()))?;
         let (status, _) = self.client.send(request, REQUEST_TIMEOUT).await?;
         if FINAL_STATUSES.contains(&status) {
             // The payment is unaffected: it waits for the response to a status request.
             tracing::warn!(hash = message.hash, status, "the clearing house rejected a message");
         } else if !(200..300).contains(&status) {
-            return Err(format!("the response has the status {status}"));
+            return Err(DeliveryError::Status(status));
         }
         Ok(())
     }

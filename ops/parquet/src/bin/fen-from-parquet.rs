@@ -39,6 +39,20 @@ struct Arguments {
 #[derive(Debug)]
 struct ExitError(u8, String);
 
+/// A column whose values have no exact text form.
+#[derive(Debug, thiserror::Error)]
+enum ColumnError {
+    #[error("'{column}' is a floating-point number; write amounts and rates as DECIMAL or as text")]
+    FloatingPoint { column: String },
+    #[error("'{column}' is raw binary data; annotate text columns as STRING")]
+    Binary { column: String },
+    #[error(
+        "'{column}' has a type that payment files do not support; omit the column, or write it as DATE \
+         or text"
+    )]
+    UnsupportedType { column: String },
+}
+
 fn io_error(path: &Path, error: &dyn Display) -> ExitError {
     ExitError(3, format!("{}: {error}", path.display()))
 }
@@ -81,14 +95,12 @@ fn convert_to_csv(from: &Path, to: &Path) -> Result<u64, ExitError> {
     Ok(rows)
 }
 
-fn format_row_cells(row: &Row) -> Result<Vec<String>, String> {
-    row.get_column_iter()
-        .map(|(name, field)| format_cell(field).map_err(|reason| format!("'{name}' {reason}")))
-        .collect()
+fn format_row_cells(row: &Row) -> Result<Vec<String>, ColumnError> {
+    row.get_column_iter().map(|(name, field)| format_cell(name, field)).collect()
 }
 
 /// Converts a value to text, if it has an exact representation.
-fn format_cell(field: &Field) -> Result<String, &'static str> {
+fn format_cell(column: &str, field: &Field) -> Result<String, ColumnError> {
     Ok(match field {
         Field::Null => String::new(),
         Field::Str(text) => text.clone(),
@@ -103,9 +115,9 @@ fn format_cell(field: &Field) -> Result<String, &'static str> {
         | Field::Decimal(_)
         | Field::Date(_) => field.to_string(),
         Field::Float16(_) | Field::Float(_) | Field::Double(_) => {
-            return Err("is a floating-point number; write amounts and rates as DECIMAL or as text");
+            return Err(ColumnError::FloatingPoint { column: column.to_owned() });
         }
-        Field::Bytes(_) => return Err("is raw binary data; annotate text columns as STRING"),
+        Field::Bytes(_) => return Err(ColumnError::Binary { column: column.to_owned() }),
         Field::Bool(_)
         | Field::TimeMillis(_)
         | Field::TimeMicros(_)
@@ -114,9 +126,7 @@ fn format_cell(field: &Field) -> Result<String, &'static str> {
         | Field::Group(_)
         | Field::ListInternal(_)
         | Field::MapInternal(_) => {
-            return Err(
-                "has a type that payment files do not support; omit the column, or write it as DATE or text",
-            );
+            return Err(ColumnError::UnsupportedType { column: column.to_owned() });
         }
     })
 }

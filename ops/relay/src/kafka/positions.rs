@@ -1,7 +1,8 @@
 //! The topic that stores a relay's position. Its last committed record holds the delivered position and the
 //! id of the relay that wrote it.
 
-use super::{REQUEST_TIMEOUT, error_message};
+use super::REQUEST_TIMEOUT;
+use super::error::DeliveryError;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -61,7 +62,7 @@ pub(super) struct PositionTopic {
 
 impl PositionTopic {
     /// Creates a consumer that reads only committed records and never commits offsets.
-    pub(super) fn open(client: &ClientConfig, topic: &str) -> Result<Self, String> {
+    pub(super) fn open(client: &ClientConfig, topic: &str) -> Result<Self, DeliveryError> {
         let mut client = client.clone();
         for (name, value) in [
             ("group.id", "fen-relay"),
@@ -74,58 +75,52 @@ impl PositionTopic {
         ] {
             client.set(name, value);
         }
-        let consumer: BaseConsumer<AuthenticationError> = client
-            .create_with_context(AuthenticationError::default())
-            .map_err(|error| error_message(&error))?;
+        let consumer: BaseConsumer<AuthenticationError> =
+            client.create_with_context(AuthenticationError::default())?;
         let positions = Self { consumer, topic: topic.to_owned() };
         positions.partition_count(topic)?;
         Ok(positions)
     }
 
     /// Returns the number of partitions of a topic, or an error if it does not exist.
-    pub(super) fn partition_count(&self, topic: &str) -> Result<i32, String> {
+    pub(super) fn partition_count(&self, topic: &str) -> Result<i32, DeliveryError> {
         let metadata = self.consumer.fetch_metadata(Some(topic), METADATA_TIMEOUT);
-        let metadata = metadata.map_err(|error| self.connection_error(&error))?;
+        let metadata = metadata.map_err(|error| self.connection_error(error))?;
         let partitions = metadata
             .topics()
             .iter()
             .find(|entry| entry.name() == topic)
             .map_or(0, |entry| entry.partitions().len());
         if partitions == 0 {
-            return Err(format!(
-                "topic '{topic}' does not exist or is not visible to this user: docs/events.md \
-                 describes how to create it"
-            ));
+            return Err(DeliveryError::UnknownTopic { topic: topic.to_owned() });
         }
-        i32::try_from(partitions).map_err(|error| error.to_string())
+        i32::try_from(partitions).map_err(DeliveryError::PartitionCount)
     }
 
     /// Explains a request that got no response.
-    fn connection_error(&self, error: &KafkaError) -> String {
+    fn connection_error(&self, error: KafkaError) -> DeliveryError {
         // Polling delivers the queued errors to the context.
         if let Some(Err(queued)) = self.consumer.poll(Duration::from_millis(200)) {
             let reason = queued.to_string();
             self.consumer.context().error(queued, &reason);
         }
         match self.consumer.context().0.get() {
-            Some(reason) => format!("authentication with Kafka failed: {reason}"),
-            None => format!("Kafka is not responding: {}", error_message(error)),
+            Some(reason) => DeliveryError::Authentication { reason: reason.clone() },
+            None => DeliveryError::Unresponsive(error.into()),
         }
     }
 
-    fn fetch_watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), String> {
-        self.consumer
-            .fetch_watermarks(topic, partition, REQUEST_TIMEOUT)
-            .map_err(|error| error_message(&error))
+    fn fetch_watermarks(&self, topic: &str, partition: i32) -> Result<(i64, i64), DeliveryError> {
+        Ok(self.consumer.fetch_watermarks(topic, partition, REQUEST_TIMEOUT)?)
     }
 
     /// Returns the high watermark, which advances with each record.
-    pub(super) fn high_watermark(&self) -> Result<i64, String> {
+    pub(super) fn high_watermark(&self) -> Result<i64, DeliveryError> {
         Ok(self.fetch_watermarks(&self.topic, 0)?.1)
     }
 
     /// Returns whether no event has ever been committed to a topic. An aborted transaction also takes offsets.
-    pub(super) fn is_empty(&self, topic: &str, partitions: i32) -> Result<bool, String> {
+    pub(super) fn is_empty(&self, topic: &str, partitions: i32) -> Result<bool, DeliveryError> {
         for partition in 0..partitions {
             let (begin, high_watermark) = self.fetch_watermarks(topic, partition)?;
             if high_watermark == 0 {
@@ -135,7 +130,7 @@ impl PositionTopic {
                 return Ok(false);
             }
             let has_record = self.has_committed_record(topic, partition);
-            self.consumer.unassign().map_err(|error| error_message(&error))?;
+            self.consumer.unassign()?;
             if has_record? {
                 return Ok(false);
             }
@@ -143,26 +138,24 @@ impl PositionTopic {
         Ok(true)
     }
 
-    fn assign_partition(&self, topic: &str, partition: i32, offset: i64) -> Result<(), String> {
+    fn assign_partition(&self, topic: &str, partition: i32, offset: i64) -> Result<(), DeliveryError> {
         let mut assignment = TopicPartitionList::new();
-        assignment
-            .add_partition_offset(topic, partition, Offset::Offset(offset))
-            .map_err(|error| error_message(&error))?;
-        self.consumer.assign(&assignment).map_err(|error| error_message(&error))
+        assignment.add_partition_offset(topic, partition, Offset::Offset(offset))?;
+        Ok(self.consumer.assign(&assignment)?)
     }
 
-    fn has_committed_record(&self, topic: &str, partition: i32) -> Result<bool, String> {
+    fn has_committed_record(&self, topic: &str, partition: i32) -> Result<bool, DeliveryError> {
         self.assign_partition(topic, partition, 0)?;
         match self.consumer.poll(REQUEST_TIMEOUT) {
             Some(Ok(_record)) => Ok(true),
             Some(Err(KafkaError::PartitionEOF(_))) => Ok(false),
-            Some(Err(error)) => Err(error_message(&error)),
-            None => Err(format!("timed out reading topic '{topic}'")),
+            Some(Err(error)) => Err(error.into()),
+            None => Err(DeliveryError::ReadTimeout { topic: topic.to_owned() }),
         }
     }
 
     /// Returns the last committed record.
-    pub(super) fn read_last_committed(&self) -> Result<Option<PositionRecord>, String> {
+    pub(super) fn read_last_committed(&self) -> Result<Option<PositionRecord>, DeliveryError> {
         let (begin, high_watermark) = self.fetch_watermarks(&self.topic, 0)?;
         if begin == high_watermark {
             return Ok(None);
@@ -172,7 +165,7 @@ impl PositionTopic {
             let from = begin.max(high_watermark - window);
             let found = self.last_from(from);
             // Otherwise the consumer would keep fetching for as long as the relay runs.
-            self.consumer.unassign().map_err(|error| error_message(&error))?;
+            self.consumer.unassign()?;
             let found = found?;
             if found.is_some() || from == begin {
                 return Ok(found);
@@ -181,23 +174,23 @@ impl PositionTopic {
         }
     }
 
-    fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, String> {
+    fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, DeliveryError> {
         self.assign_partition(&self.topic, 0, offset)?;
         let (mut last, mut received_at) = (None, Instant::now());
         while received_at.elapsed() < REQUEST_TIMEOUT {
             match self.consumer.poll(Duration::from_millis(200)) {
                 None => {}
                 Some(Err(KafkaError::PartitionEOF(_))) => return Ok(last),
-                Some(Err(error)) => return Err(error_message(&error)),
+                Some(Err(error)) => return Err(error.into()),
                 Some(Ok(message)) => {
                     received_at = Instant::now();
                     let parsed = serde_json::from_slice(message.payload().unwrap_or_default());
-                    last = Some(parsed.map_err(|_| {
-                        format!("topic '{}' contains records that are not positions", self.topic)
-                    })?);
+                    last = Some(
+                        parsed.map_err(|_| DeliveryError::InvalidPosition { topic: self.topic.clone() })?,
+                    );
                 }
             }
         }
-        Err(format!("timed out reading topic '{}' to its end", self.topic))
+        Err(DeliveryError::ScanTimeout { topic: self.topic.clone() })
     }
 }

@@ -93,7 +93,7 @@ impl WebhookEndpoint {
         Ok(Self {
             client: Client::builder(TokioExecutor::new()).build(connector),
             url: config.url.parse().map_err(|error| config_error(format!("url: {error}")))?,
-            keys: SigningKeys::read(&config.secret).map_err(config_error)?,
+            keys: SigningKeys::read(&config.secret).map_err(|error| config_error(error.to_string()))?,
             timeout: Duration::from_secs(config.answer_seconds_max),
         })
     }

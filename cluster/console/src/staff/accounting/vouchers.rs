@@ -114,7 +114,7 @@ fn account_label(account: AccountId, name: &str) -> String {
 fn parse_account(text: &str) -> Option<AccountId> {
     let number =
         text.strip_suffix(']').and_then(|text| text.rsplit_once('[')).map_or(text, |(_, number)| number);
-    show::read(number).ok().map(AccountId::new)
+    show::read(number).map(AccountId::new)
 }
 
 fn render_voucher_form(

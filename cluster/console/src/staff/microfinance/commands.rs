@@ -71,7 +71,7 @@ impl SubmittedFields {
 
     fn parse_id(&self, field: &str) -> Result<u128, FormError> {
         show::read(self.field_text(field))
-            .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
+            .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
     }
 
     fn parse_account_id(&self, field: &str) -> Result<AccountId, FormError> {
@@ -104,9 +104,9 @@ impl SubmittedFields {
 
     fn parse_member_accounts(&self) -> Result<Vec<AccountId>, FormError> {
         let names = self.field_text("members").split([',', '，', ' ']).filter(|name| !name.is_empty());
-        let members: Result<Vec<AccountId>, String> =
+        let members: Option<Vec<AccountId>> =
             names.map(|name| show::read(name).map(AccountId::new)).collect();
-        members.map_err(|_| FormError::for_field("members", MessageCatalog::current().staff.invalid_id))
+        members.ok_or_else(|| FormError::for_field("members", MessageCatalog::current().staff.invalid_id))
     }
 
     fn parse_disbursement(&self) -> Result<MicrofinanceAction, ActionError> {

@@ -53,8 +53,10 @@ impl UserWorkflows {
         };
         let path = self.directory.as_ref().ok_or_else(missing)?.join(CHART_FILE);
         let text = fen_tabular::read_document_file(&path).map_err(|_| missing())?;
-        Chart::parse(&text)
-            .map_err(|errors| ServiceError::invalid_request(format!("{CHART_FILE}: {}", errors.join("; "))))
+        Chart::parse(&text).map_err(|errors| {
+            let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
+            ServiceError::invalid_request(format!("{CHART_FILE}: {}", errors.join("; ")))
+        })
     }
 
     /// Posts a journal voucher, and returns its id and status.

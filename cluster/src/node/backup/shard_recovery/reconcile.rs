@@ -24,6 +24,7 @@ use fen_book::{
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::io;
+use thiserror::Error;
 use zerocopy::{FromBytes as _, IntoBytes as _};
 
 const BALANCING_FLAGS: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
@@ -45,6 +46,22 @@ pub(super) struct ReconciliationPlan {
     pub(super) transfers: Vec<RecoveredTransfer>,
     /// The ledger's digest after the commands.
     pub(super) digest: [u8; 32],
+}
+
+/// A cross-shard transfer whose side the recovered shard rejects, and for which no suspense account can be used.
+#[derive(Debug, Error)]
+#[error(
+    "transfer {} from account {} to account {} exists on another shard, but this shard rejects its side \
+     ({status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
+     that this shard already had (ops/runbooks/LostShard.md)",
+    .transfer.id,
+    .transfer.debit_account_id,
+    .transfer.credit_account_id,
+    .transfer.ledger.get()
+)]
+pub(super) struct UnreconciledTransfer {
+    transfer: Transfer,
+    status: Status,
 }
 
 /// Returns the versions, grants and products that the directory delivered to a shard between two points in time. The
@@ -86,7 +103,7 @@ pub(super) fn plan_reconciliation(
     updates: &[PackedCommand],
     steps: &[ObservedStep],
     suspense: &[AccountId],
-) -> io::Result<Result<ReconciliationPlan, String>> {
+) -> io::Result<Result<ReconciliationPlan, UnreconciledTransfer>> {
     let mut substitutes = BTreeMap::new();
     loop {
         let mut attempt = ReconciliationAttempt {
@@ -123,15 +140,7 @@ pub(super) fn plan_reconciliation(
         }
         if substitutes.len() == known {
             let (transfer, status) = rejected[0];
-            return Ok(Err(format!(
-                "transfer {} from account {} to account {} exists on another shard, but this shard rejects its side \
-                 ({status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
-                 that this shard already had (ops/runbooks/LostShard.md)",
-                transfer.id,
-                transfer.debit_account_id,
-                transfer.credit_account_id,
-                transfer.ledger.get()
-            )));
+            return Ok(Err(UnreconciledTransfer { transfer, status }));
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use super::{ROUND_TIMEOUT, StandbyReplicator, split_into_chunks};
 use crate::directory::{DirectoryChange, SiteChange, SplitCopy};
+use crate::node::standby::error::StandbyError;
 use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::propose::FollowedEntries;
 use fen_raft::{CommittedEntry, GroupId};
@@ -12,29 +13,33 @@ use tokio::time::Instant;
 
 impl StandbyReplicator {
     /// Applies the parent's entries up to the copy, and has its nodes make the copy.
-    pub(super) async fn start_copy(&self, copy: SplitCopy, part: &[CommittedEntry]) -> Result<(), String> {
+    pub(super) async fn start_copy(
+        &self,
+        copy: SplitCopy,
+        part: &[CommittedEntry],
+    ) -> Result<(), StandbyError> {
         let (SplitCopy { parent, at, .. }, mut position) = (copy, 0);
         for chunk in split_into_chunks(&part[..part.partition_point(|entry| entry.position.index <= at)]) {
             (position, _) = self.append(parent, chunk).await?;
         }
         if position != at {
-            return Err(format!("shard {parent}: at entry {position} of the replicated log, expected {at}"));
+            return Err(StandbyError::UnexpectedPosition { group: parent, position, expected: at });
         }
         let deadline = Instant::now() + ROUND_TIMEOUT;
         let response =
             self.router.request_from_leader(GroupId(parent), &PeerRequest::ReadIndex, deadline).await;
-        let response = response.map_err(|error| format!("shard {parent}: {error}"))?;
-        let own_index = response.bytes.first_chunk().ok_or("malformed response from a shard")?;
+        let response = response.map_err(|source| StandbyError::Shard { group: parent, source })?;
+        let own_index = response.bytes.first_chunk().ok_or(StandbyError::MalformedResponse)?;
         self.submit_site_change(SiteChange::CopyShard { copy, own_index: u64::from_le_bytes(*own_index) })
             .await
     }
 
     /// Waits until the new shard has a leader, which needs a quorum of copies, and releases the parent.
-    pub(super) async fn finish_copy(&self, group: u32) -> Result<(), String> {
+    pub(super) async fn finish_copy(&self, group: u32) -> Result<(), StandbyError> {
         let position = self.append(group, FollowedEntries::default()).await;
-        position.map_err(|error| format!("the copy for a split is not complete yet: {error}"))?;
+        position.map_err(|error| StandbyError::CopyIncomplete(Box::new(error)))?;
         let change = DirectoryChange::ReplicasReady { group };
         let changed = self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
-        changed.map_err(|error| format!("directory: {error}"))
+        changed.map_err(StandbyError::Directory)
     }
 }

@@ -77,14 +77,18 @@ struct PayrollChannel {
 
 impl PayrollChannel {
     fn call(&self, request: PayrollRequest) -> Result<PayrollResponse, LedgerError> {
-        let interrupted = || LedgerError::Other("file execution was interrupted".to_owned());
+        let interrupted = || {
+            LedgerError::Connection(fen_connection::ConnectionError::Unreachable(
+                "file execution was interrupted".to_owned(),
+            ))
+        };
         self.requests.send(request).map_err(|_| interrupted())?;
         self.responses.recv().map_err(|_| interrupted())
     }
 }
 
 fn mismatched_response<T>() -> Result<T, LedgerError> {
-    Err(LedgerError::Other("the response does not match the request".to_owned()))
+    Err(LedgerError::UnexpectedResponse)
 }
 
 impl PaymentLedger for PayrollChannel {

@@ -25,7 +25,9 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &RunTrace) -> Resu
     let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
-    let books = open_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour).await?;
+    let books = open_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour)
+        .await
+        .map_err(|error| error.to_string())?;
     trace.record_coverage("backup restored");
     if !snapshot.faults.is_empty() {
         trace.record_failure(&format!("the backup reports ledger errors: {:?}", snapshot.faults));

@@ -100,7 +100,7 @@ fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, Field
 fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
     let Json::Text(ids) = json else { return Ok(vec![id(json, path)?]) };
     let ids = ids.split(',').map(str::trim).filter(|id| !id.is_empty());
-    ids.map(|id| parse_id(id).map_err(|reason| path.field_error(reason))).collect()
+    ids.map(|id| parse_id(id).map_err(|error| path.field_error(error.to_string()))).collect()
 }
 
 fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
@@ -112,7 +112,7 @@ fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<
 }
 
 fn parse_cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
-    parse_string(json, path)?.parse().map_err(|reason: String| path.field_error(reason))
+    parse_string(json, path)?.parse::<ListCursor>().map_err(|error| path.field_error(error.to_string()))
 }
 
 fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, FieldError> {

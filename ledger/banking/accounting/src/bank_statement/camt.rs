@@ -5,6 +5,7 @@
 //! balance timed at midnight belongs to the day that just ended, unless the bank writes all plain dates as
 //! midnight.
 
+use super::error::{BankStatementError, ContentError};
 use super::{BankEntry, BankStatement, NotBooked, parse_amount};
 use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_terms::{Currency, Day};
@@ -113,7 +114,7 @@ impl CamtStatement {
         Some(closing.day)
     }
 
-    fn finish(self) -> Result<BankStatement, String> {
+    fn finish(self) -> Result<BankStatement, ContentError> {
         let utc_offset = self
             .closing
             .and_then(|(on, _)| on?.offset)
@@ -124,10 +125,11 @@ impl CamtStatement {
         };
         let last = last.or_else(last_entry_day);
         let mut statement = self.statement;
-        let missing_date = || "neither the entry nor its statement has a date".to_owned();
         for (on, reason, mut entry) in self.entries {
-            entry.booked_on =
-                on.map(|on| on.day_at_utc_offset(utc_offset)).or(last).ok_or_else(missing_date)?;
+            entry.booked_on = on
+                .map(|on| on.day_at_utc_offset(utc_offset))
+                .or(last)
+                .ok_or(ContentError::EntryWithoutDate)?;
             for part in &mut entry.parts {
                 part.booked_on = entry.booked_on;
             }
@@ -179,10 +181,10 @@ fn find_document_span(text: &str) -> Option<(usize, usize)> {
     Some((begin, end))
 }
 
-pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
+pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, BankStatementError> {
     let documents = split_documents(text);
     if documents.is_empty() {
-        return Err("this XML is not an account statement: it has no Document element".to_owned());
+        return Err(BankStatementError::NoDocument);
     }
     let mut statements = Vec::new();
     for document in documents {
@@ -191,7 +193,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
     Ok(statements)
 }
 
-fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), String> {
+fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), BankStatementError> {
     let mut xml = XmlReader::new(text.as_bytes());
     let mut path: Vec<String> = Vec::new();
     let mut statement: Option<CamtStatement> = None;
@@ -200,7 +202,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     // The pagination of the entire message, from its group header.
     let (first, mut page, mut has_next_page) = (statements.len(), None, false);
     loop {
-        match xml.next().map_err(|error| error.to_string())? {
+        match xml.next().map_err(BankStatementError::Xml)? {
             XmlToken::End => {
                 if let Some(last) = statements[first..].last_mut() {
                     last.has_next_page |= has_next_page;
@@ -229,7 +231,8 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 let at = path.iter().position(|name| matches!(&name[..], "Stmt" | "Rpt" | "Ntfctn"));
                 let subpath: Vec<&str> =
                     path[at.map_or(path.len(), |index| index + 1)..].iter().map(String::as_str).collect();
-                let error_at_position = |message: &str| format!("byte {}: {message}", xml.byte_offset());
+                let error_at_position =
+                    |error| BankStatementError::Element { offset: xml.byte_offset(), error };
                 let text = xml.text().trim();
                 if let Some(current) = &mut statement {
                     let value = (text, xml.attribute("Ccy"));
@@ -242,7 +245,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                         ),
                         _ => handle_element(current, &mut item, &subpath, value),
                     };
-                    result.map_err(|message| error_at_position(&message))?;
+                    result.map_err(error_at_position)?;
                 } else {
                     match path.last().map(String::as_str) {
                         Some("CreDtTm") => created_at = CamtDateTime::parse(text),
@@ -253,7 +256,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 }
                 if subpath.is_empty() && at.is_some() {
                     let read = statement.take().map(CamtStatement::finish).transpose();
-                    statements.extend(read.map_err(|message| error_at_position(&message))?);
+                    statements.extend(read.map_err(error_at_position)?);
                 }
                 path.pop();
             }
@@ -267,7 +270,7 @@ fn handle_payment_element(
     entry: &mut PartialItem,
     part: &mut PartialItem,
     (subpath, (text, currency)): (&[&str], (&str, Option<&str>)),
-) -> Result<(), String> {
+) -> Result<(), ContentError> {
     match subpath {
         ["Amt"] | ["AmtDtls", "TxAmt", "Amt"] => {
             let currency = currency.and_then(Currency::from_code).or(account_currency);
@@ -306,7 +309,7 @@ fn handle_element(
     item: &mut PartialItem,
     subpath: &[&str],
     (text, currency): (&str, Option<&str>),
-) -> Result<(), String> {
+) -> Result<(), ContentError> {
     let statement = &mut current.statement;
     match subpath {
         ["CreDtTm"] => current.created_at = CamtDateTime::parse(text).or(current.created_at),
@@ -332,7 +335,7 @@ fn handle_element(
         }
         ["Ntry", "AddtlNtryInf"] => item.text.push(text.to_owned()),
         ["Bal"] => {
-            let balance = item.signed_amount().ok_or("balance has no amount")?;
+            let balance = item.signed_amount().ok_or(ContentError::BalanceWithoutAmount)?;
             match &item.code[..] {
                 "OPBD" | "PRCD" => current.opening = Some((item.on, balance)),
                 "CLBD" => {
@@ -343,7 +346,7 @@ fn handle_element(
             }
         }
         ["Ntry"] => {
-            let amount = item.signed_amount().ok_or("entry has no amount")?;
+            let amount = item.signed_amount().ok_or(ContentError::EntryWithoutAmount)?;
             let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(NotBooked::Expected);
             let (references, text) = (std::mem::take(&mut item.references), item.text.join(" "));
             let parts = item.take_parts(amount);

@@ -5,6 +5,7 @@
 //! starts a field only where that field is allowed. An entry with a missing or invalid booking date is booked
 //! on its value date.
 
+use super::error::{BankStatementError, ContentError};
 use super::{BankEntry, BankStatement, NotBooked, parse_amount};
 use fen_terms::day::days_in_month;
 use fen_terms::{Currency, Day};
@@ -87,13 +88,13 @@ struct SwiftMessage {
 impl SwiftMessage {
     /// Builds the statement after the last field has been read. Returns `None` if the message contains no
     /// statement.
-    fn finish(self) -> Result<Option<BankStatement>, String> {
+    fn finish(self) -> Result<Option<BankStatement>, ContentError> {
         let Self { mut statement, entries, has_interim_fields } = self;
         let is_interim = has_interim_fields && statement.opening.is_none() && statement.closing.is_none();
         let day = statement.closing.or(statement.opening).map(|(day, _)| day);
         let day = day.or(entries.iter().find_map(|(_, (day, _))| *day));
         for (is_booked, (entry_day, entry)) in entries {
-            let booked_on = entry_day.or(day).ok_or("neither the entry nor its statement has a date")?;
+            let booked_on = entry_day.or(day).ok_or(ContentError::EntryWithoutDate)?;
             let entry = BankEntry { booked_on, ..entry };
             match (is_interim, is_booked) {
                 (true, _) => statement.skipped.push((NotBooked::Interim, entry)),
@@ -109,7 +110,7 @@ impl SwiftMessage {
         Ok(has_content.then_some(statement))
     }
 
-    fn handle_field(&mut self, field: &SwiftField<'_>) -> Result<(), String> {
+    fn handle_field(&mut self, field: &SwiftField<'_>) -> Result<(), ContentError> {
         let (statement, value) = (&mut self.statement, &field.value);
         match field.tag {
             "25" | "25P" => {
@@ -146,18 +147,19 @@ impl SwiftMessage {
     }
 }
 
-pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
+pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, BankStatementError> {
     let mut statements = Vec::new();
     let mut message: Option<SwiftMessage> = None;
-    let finish = |message: Option<SwiftMessage>| message.map_or(Ok(None), SwiftMessage::finish);
+    let finish = |message: Option<SwiftMessage>| {
+        message.map_or(Ok(None), SwiftMessage::finish).map_err(BankStatementError::SwiftMessage)
+    };
     for field in split_fields(text) {
+        let field_error = |error| BankStatementError::Field { line: field.line, error };
         match (field.tag, &mut message) {
             ("940" | "942", _) => {}
             ("20", _) => statements.extend(finish(message.replace(SwiftMessage::default()))?),
-            (_, None) => return Err(format!("line {}: a statement must start with field :20:", field.line)),
-            (_, Some(message)) => {
-                message.handle_field(&field).map_err(|reason| format!("line {}: {reason}", field.line))?;
-            }
+            (_, None) => return Err(field_error(ContentError::MissingStart)),
+            (_, Some(message)) => message.handle_field(&field).map_err(field_error)?,
         }
     }
     statements.extend(finish(message)?);
@@ -180,7 +182,7 @@ fn clamped_date(year: i32, month: u32, day: u32) -> Option<Day> {
 }
 
 /// Parses a balance such as `C260302EUR1234,56`.
-fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String> {
+fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), ContentError> {
     let value = value.lines().next().unwrap_or_default().trim();
     let parse = || {
         let sign = match value.get(..1)? {
@@ -203,13 +205,13 @@ fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), S
         ))
     };
     let (sign, currency, day, amount_text) =
-        parse().ok_or_else(|| format!("'{value}' is not a valid balance (example: C260302EUR1234,56)"))?;
+        parse().ok_or_else(|| ContentError::InvalidBalance(value.to_owned()))?;
     Ok((currency, day, sign * parse_amount(amount_text, currency)?))
 }
 
 /// Parses `2603020302DR1000,00NTRFREFERENCE//BANK'S REFERENCE` and a line of details. Also returns whether
 /// the entry is booked, and its date.
-fn parse_entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
+fn parse_entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), ContentError> {
     let (first, details) = value.split_once('\n').unwrap_or((value, ""));
     let parsed = entry_line(first, currency);
     // Some programs wrap a full line at any position.
@@ -226,8 +228,8 @@ fn parse_entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEn
     Ok((is_booked, (day, BankEntry { text, ..entry })))
 }
 
-fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
-    let invalid = || format!("'{line}' is not a valid entry (example: 2603020302D1000,00NTRFREFERENCE)");
+fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), ContentError> {
+    let invalid = || ContentError::InvalidEntry(line.to_owned());
     let value_date = line.get(..6).and_then(parse_swift_date);
     let rest = line.get(6..).ok_or_else(invalid)?;
     let booked = rest.get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));

@@ -1,5 +1,6 @@
 //! Validates a chart: internal inconsistencies, and ledger balances that it does not map.
 
+use super::error::{ChartAccountError, ChartError};
 use super::{AccountKind, Chart, ChartAccount};
 use crate::balances::{BalanceSource, SourceBalance};
 use crate::internal;
@@ -98,27 +99,27 @@ impl Chart {
     }
 
     /// Returns the chart's internal inconsistencies.
-    pub(super) fn inconsistencies(&self) -> Vec<String> {
+    pub(super) fn inconsistencies(&self) -> Vec<ChartError> {
         let mut errors = Vec::new();
         let mut known: BTreeMap<&str, &ChartAccount> = BTreeMap::new();
         let mut lines: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for account in &self.accounts {
             let ChartAccount { number, line, .. } = account;
-            if let Some(other) = lines.insert((number, &account.branch), *line) {
-                errors.push(format!(
-                    "line {line}: account {number} is also defined on line {other}: merge them, or \
-                     specify `branch`"
-                ));
+            if let Some(other_line) = lines.insert((number, &account.branch), *line) {
+                errors
+                    .push(ChartAccountError::Duplicate { number: number.clone(), other_line }.at_line(*line));
             }
             let first = *known.entry(number).or_insert(account);
             if (&first.name, first.kind) != (&account.name, account.kind) {
-                let (name, kind, other) = (&first.name, first.kind.name(), first.line);
-                errors.push(format!(
-                    "line {line}: account {number} is '{name}', {kind}, on line {other}: name and \
-                     kind must be the same in all branches"
-                ));
+                let error = ChartAccountError::BranchMismatch {
+                    number: number.clone(),
+                    name: first.name.clone(),
+                    kind: first.kind,
+                    other_line: first.line,
+                };
+                errors.push(error.at_line(*line));
             }
-            errors.extend(account_inconsistencies(account).map(|message| format!("line {line}: {message}")));
+            errors.extend(account_inconsistencies(account).map(|error| error.at_line(*line)));
         }
         errors.extend(self.check_setting("retained_earnings", &self.retained_earnings, true));
         let between = self.between_branches.as_ref();
@@ -127,49 +128,36 @@ impl Chart {
     }
 
     /// Validates an account number in the chart's top-level settings.
-    fn check_setting(&self, key: &str, number: &str, is_retained_earnings: bool) -> Option<String> {
+    fn check_setting(
+        &self,
+        key: &'static str,
+        number: &str,
+        is_retained_earnings: bool,
+    ) -> Option<ChartError> {
         let Some((_, account)) = self.accounts_with_number(number).next() else {
-            return Some(format!(
-                "{key}: account '{number}' does not exist: specify the number of an account in the chart"
-            ));
+            return Some(ChartError::UnknownAccount { key, number: number.to_owned() });
         };
         let kind = account.kind;
         if is_retained_earnings && kind != AccountKind::Equity {
-            return Some(format!(
-                "{key}: account {number} is of kind {}: specify an equity account",
-                kind.name()
-            ));
+            return Some(ChartError::RetainedEarningsNotEquity { number: number.to_owned(), kind });
         }
         let has_code = !is_retained_earnings
             || self.accounts_with_number(number).any(|(_, account)| !account.codes.is_empty());
-        (!has_code).then(|| {
-            format!(
-                "{key}: account {number} needs a code that identifies its ledger account: add `codes = [...]`"
-            )
-        })
+        (!has_code).then(|| ChartError::RetainedEarningsWithoutCode(number.to_owned()))
     }
 }
 
 /// Returns the inconsistencies within one account.
-fn account_inconsistencies(account: &ChartAccount) -> impl Iterator<Item = String> + '_ {
+fn account_inconsistencies(account: &ChartAccount) -> impl Iterator<Item = ChartAccountError> + '_ {
     let ChartAccount { number, name, kind, .. } = account;
     let is_nameless = number.is_empty() || name.is_empty();
     let has_products_without_roles = !account.products.is_empty() && account.roles.is_empty();
     let kind_mismatches = account.roles.iter().filter_map(move |role| {
         let natural = AccountKind::for_role(*role);
-        (natural.is_profit_and_loss() != kind.is_profit_and_loss()).then(|| {
-            format!(
-                "role {} is of kind {}, but account {number} is of kind {}: map the role to another \
-                 account",
-                role.name(),
-                natural.name(),
-                kind.name()
-            )
-        })
+        (natural.is_profit_and_loss() != kind.is_profit_and_loss())
+            .then(|| ChartAccountError::RoleKindMismatch { role: *role, number: number.clone(), kind: *kind })
     });
-    let nameless = is_nameless.then(|| "an account must have a number and a name".to_owned());
-    let missing_roles = has_products_without_roles.then(|| {
-        "products are specified without `roles`: list the roles that map to this account".to_owned()
-    });
+    let nameless = is_nameless.then_some(ChartAccountError::Unnamed);
+    let missing_roles = has_products_without_roles.then_some(ChartAccountError::ProductsWithoutRoles);
     nameless.into_iter().chain(missing_roles).chain(kind_mismatches)
 }

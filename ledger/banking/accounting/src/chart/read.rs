@@ -1,5 +1,6 @@
 //! Parses a chart file: handwritten TOML, or CSV exported from a spreadsheet.
 
+use super::error::{ChartAccountError, ChartError};
 use super::{AccountKind, Chart, ChartAccount};
 use fen_book::loan::control::Role;
 use fen_payments::values;
@@ -76,8 +77,8 @@ impl Chart {
     ///
     /// # Errors
     /// Returns all errors in the file, each with its line number and a remedy.
-    pub fn parse(text: &str) -> Result<Self, Vec<String>> {
-        let file: File = from_toml(text).map_err(|message| vec![message])?;
+    pub fn parse(text: &str) -> Result<Self, Vec<ChartError>> {
+        let file: File = from_toml(text).map_err(|error| vec![error.into()])?;
         let (mut accounts, mut errors) = (Vec::new(), Vec::new());
         for raw in file.account {
             let before = text.get(..raw.number.span().start).unwrap_or_default();
@@ -90,11 +91,7 @@ impl Chart {
                 };
                 match id {
                     Some(id) => products.push(id),
-                    None => {
-                        errors.push(format!(
-                            "line {line}: invalid product id: write it as in the product's own file"
-                        ));
-                    }
+                    None => errors.push(ChartAccountError::InvalidProductId.at_line(line)),
                 }
             }
             let roles = roles(raw.roles.iter().map(String::as_str), line, &mut errors);
@@ -121,26 +118,22 @@ impl Chart {
     ///
     /// # Errors
     /// Same as [`Chart::parse`].
-    pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<String>> {
-        let single_error = |message: String| vec![message];
+    pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<ChartError>> {
         let columns = CSV_COLUMNS.map(str::to_owned).to_vec();
         let encoding = TextEncoding::of_legacy_file(bytes);
         let form = TableConfig { encoding, columns, allow_short_rows: true, ..TableConfig::default() };
-        let mut table = TableReader::open(bytes, &form).map_err(|error| single_error(error.to_string()))?;
+        let mut table = TableReader::open(bytes, &form).map_err(|error| vec![error.into()])?;
         let mut positions = [None; CSV_COLUMNS.len()];
         for (position, column) in positions.iter_mut().zip(CSV_COLUMNS) {
-            *position = table.find_column(column).map_err(|error| single_error(error.to_string()))?;
+            *position = table.find_column(column).map_err(|error| vec![error.into()])?;
         }
         if let Some((_, column)) =
             positions.iter().zip(CSV_COLUMNS).take(3).find(|(position, _)| position.is_none())
         {
-            return Err(single_error(format!(
-                "missing column '{column}': a chart has the columns {}",
-                CSV_COLUMNS.join(", ")
-            )));
+            return Err(vec![ChartError::MissingColumn { column, expected: &CSV_COLUMNS }]);
         }
         let (mut accounts, mut errors, mut settings) = (Vec::new(), Vec::new(), BTreeMap::new());
-        while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
+        while let Some(row) = table.next_row().map_err(|error| vec![error.into()])? {
             let cells = positions.map(|position| position.map_or("", |position| row.cell(position).trim()));
             if same_name(cells[2], SETTING_ROW_KIND) {
                 settings.insert(canonical_name(cells[0]).replace(' ', "_"), cells[1].to_owned());
@@ -149,9 +142,9 @@ impl Chart {
             let line = usize::try_from(row.line()).unwrap_or(usize::MAX);
             accounts.extend(parse_account_row(cells, line, &mut errors));
         }
-        let mut required = |key: &str| {
+        let mut required = |key: &'static str| {
             settings.remove(key).unwrap_or_else(|| {
-                errors.push(format!("{key} is missing: add the row {key},VALUE,{SETTING_ROW_KIND}"));
+                errors.push(ChartError::MissingSetting(key));
                 String::new()
             })
         };
@@ -166,10 +159,10 @@ impl Chart {
     fn build(
         header: ChartHeader,
         accounts: Vec<ChartAccount>,
-        mut errors: Vec<String>,
-    ) -> Result<Self, Vec<String>> {
+        mut errors: Vec<ChartError>,
+    ) -> Result<Self, Vec<ChartError>> {
         let Some(currency) = Currency::from_code(&canonical_name(&header.currency).to_uppercase()) else {
-            errors.push(format!("currency: '{}' is not an ISO 4217 code such as CNY", header.currency));
+            errors.push(ChartError::UnknownCurrency(header.currency));
             return Err(errors);
         };
         let mut chart = Self {
@@ -184,7 +177,7 @@ impl Chart {
             overdrawn: BTreeMap::new(),
         };
         if !(1..=12).contains(&chart.year_begins) {
-            errors.push("year_begins: specify the first month of the fiscal year, from 1 to 12".to_owned());
+            errors.push(ChartError::InvalidYearStart);
         }
         errors.append(&mut chart.build_index());
         errors.append(&mut chart.inconsistencies());
@@ -197,31 +190,28 @@ impl Chart {
 fn parse_account_row(
     cells: [&str; CSV_COLUMNS.len()],
     line: usize,
-    errors: &mut Vec<String>,
+    errors: &mut Vec<ChartError>,
 ) -> Option<ChartAccount> {
     let [number, name, kind, branch, codes, roles_cell, products, overdrawn] = cells;
     let Some(kind) = AccountKind::ALL.into_iter().find(|known| same_name(known.name(), kind)) else {
-        let kinds = AccountKind::ALL.map(AccountKind::name).join(", ");
-        errors.push(format!("line {line}: '{kind}' is not an account kind: expected one of {kinds}"));
+        errors.push(ChartAccountError::UnknownKind(kind.to_owned()).at_line(line));
         return None;
     };
-    let mut parse_ids = |text: &str, label: &str| {
+    let mut parse_ids = |text: &str, column: &'static str| {
         // Spreadsheets treat a cell with a single number as numeric and export it as 1001.0 or 1,001.
         let number = |token: &str| {
             values::parse_id(&parse_formatted_integer(token).map_or(token.into(), |(digits, _)| digits))
         };
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {
-            errors.push(format!(
-                "line {line}: '{text}' is not a list of {label}: separate numbers with spaces"
-            ));
+            errors.push(ChartAccountError::InvalidList { text: text.to_owned(), column }.at_line(line));
             Vec::new()
         })
     };
     let (codes, products) = (parse_ids(codes, "codes"), parse_ids(products, "products"));
     let codes: Result<Vec<u16>, _> = codes.into_iter().map(u16::try_from).collect();
     let codes = codes.unwrap_or_else(|_| {
-        errors.push(format!("line {line}: a code exceeds {}", u16::MAX));
+        errors.push(ChartAccountError::CodeTooLarge.at_line(line));
         Vec::new()
     });
     let roles = roles(roles_cell.split_whitespace(), line, errors);
@@ -230,7 +220,7 @@ fn parse_account_row(
     Some(ChartAccount { number, name, kind, branch, codes, roles, products, overdrawn, line })
 }
 
-fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec<String>) -> Vec<Role> {
+fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec<ChartError>) -> Vec<Role> {
     let mut roles = Vec::new();
     for name in names {
         let is_match = |role: &&Role| {
@@ -244,10 +234,8 @@ fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec
                 .iter()
                 .map(|role| role.name())
                 .filter(|name| !name.starts_with(FUNDER_PAYABLE_ROLE));
-            let known = known.collect::<Vec<_>>().join(", ");
-            errors.push(format!(
-                "line {line}: '{name}' is not a control role: expected one of {known}, {FUNDER_PAYABLE_ROLE}"
-            ));
+            let expected = known.chain([FUNDER_PAYABLE_ROLE]).collect();
+            errors.push(ChartAccountError::UnknownRole { name: name.to_owned(), expected }.at_line(line));
         }
     }
     roles

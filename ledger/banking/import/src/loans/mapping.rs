@@ -2,7 +2,7 @@
 
 use crate::error::ImportError;
 use crate::mapping::{ContraRule, FileFormat};
-use fen_tabular::{TableReader, from_toml};
+use fen_tabular::{AmbiguousColumnError, TableReader, from_toml};
 use serde::Deserialize;
 use std::io::Read;
 use std::path::Path;
@@ -66,6 +66,15 @@ pub(super) struct ColumnIndexes {
     pub(super) first_due_on: Option<usize>,
 }
 
+/// The reason why a column of the mapping cannot be found in the file.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LoanColumnError {
+    #[error("columns: there is no column \"{0}\"")]
+    NotFound(String),
+    #[error(transparent)]
+    Ambiguous(AmbiguousColumnError),
+}
+
 /// Returns whether a mapping declares that its rows are loans.
 pub fn is_loan_mapping(text: &str) -> bool {
     let table: Option<toml::Table> = toml::from_str(text).ok();
@@ -76,8 +85,9 @@ impl LoanMapping {
     /// Reads a mapping file.
     pub(crate) fn read(path: &Path, text: &str) -> Result<Self, ImportError> {
         let invalid = |message: String| ImportError::usage(format!("{}: {message}", path.display()));
-        let mapping: Self = from_toml(text)
-            .map_err(|error| invalid(error).with_help("docs/import.md explains every key of a mapping"))?;
+        let mapping: Self = from_toml(text).map_err(|error| {
+            invalid(error.to_string()).with_help("docs/import.md explains every key of a mapping")
+        })?;
         if crate::date::read_date(&mapping.as_of, "%Y-%m-%d").is_err() {
             return Err(invalid(format!("as_of: invalid date '{}': use YYYY-MM-DD", mapping.as_of)));
         }
@@ -104,10 +114,10 @@ impl ColumnIndexes {
     pub(super) fn resolve_columns<R: Read>(
         mapping: &LoanMapping,
         table: &TableReader<R>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoanColumnError> {
         let index_of = |name: &String| {
-            let found = table.find_column(name).map_err(|error| error.to_string())?;
-            found.ok_or_else(|| format!("columns: there is no column \"{name}\""))
+            let found = table.find_column(name).map_err(LoanColumnError::Ambiguous)?;
+            found.ok_or_else(|| LoanColumnError::NotFound(name.clone()))
         };
         let optional_index = |name: &Option<String>| name.as_ref().map(index_of).transpose();
         let columns = &mapping.columns;

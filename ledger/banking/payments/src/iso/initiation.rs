@@ -196,7 +196,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             let name = self.xml.name().strip_prefix(self.prefix.as_str()).unwrap_or(self.xml.name());
             level.open(name, schema_version)
         };
-        let mut part = part.map_err(|message| self.format_error(message))?;
+        let mut part = part.map_err(|error| self.format_error(error.to_string()))?;
         if let Some(ElementLevel { content: ContentModel::Any, tag, .. }) = self.levels.last()
             && let Some(name) = self.xml.name().strip_prefix(self.prefix.as_str())
         {
@@ -242,7 +242,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
 
     fn on_end_tag(&mut self) -> Result<Option<FileElement>, FileError> {
         let Some(level) = self.levels.pop() else { return Ok(None) };
-        level.close(self.schema_version()).map_err(|message| self.format_error(message))?;
+        level.close(self.schema_version()).map_err(|error| self.format_error(error.to_string()))?;
         match level.content {
             ContentModel::Any if level.tag == ElementTag::OwnName => self.record_party_name(),
             ContentModel::Any => self.record_payment_detail(level.tag),

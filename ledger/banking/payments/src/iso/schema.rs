@@ -2,6 +2,7 @@
 //! schemas of versions .03/.09/.11 and .02/.08/.10. Elements whose content Fen does not read are recognised
 //! by name and skipped.
 
+use crate::values::excerpt;
 use ContentModel::{Any, Choice, Sequence, Text};
 
 /// Identifies the elements whose values Fen reads.
@@ -403,6 +404,23 @@ const STRUCTURED_REMITTANCE: &[ElementDecl] = &[
 const CREDITOR_REFERENCE: &[ElementDecl] =
     &[ignored_element("Tp"), optional("Ref", Text(35), ElementTag::Reference)];
 
+/// A violation of the schema. Names from the file are excerpts.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SchemaError {
+    #[error("<{name}> must not stand here")]
+    Unexpected { name: String },
+    #[error("<{name}> must not stand beside another choice")]
+    SecondChoice { name: String },
+    #[error("<{name}> stands here more than {max} times")]
+    TooMany { name: &'static str, max: u16 },
+    #[error("<{name}> stands where <{expected}> must be")]
+    Misplaced { name: String, expected: &'static str },
+    #[error("a required choice element is missing")]
+    MissingChoice,
+    #[error("<{name}> is missing")]
+    Missing { name: &'static str },
+}
+
 /// The parser's position within an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ElementLevel {
@@ -421,50 +439,46 @@ impl ElementLevel {
 
     /// Matches an opening child element. Every child that it skips must already have reached its minimum
     /// count.
-    pub(super) fn open(&mut self, name: &str, version: SchemaVersion) -> Result<ElementDecl, String> {
+    pub(super) fn open(&mut self, name: &str, version: SchemaVersion) -> Result<ElementDecl, SchemaError> {
         let (parts, is_choice) = match self.content {
             Any => return Ok(required("", Any, ElementTag::None)),
-            Text(_) => return Err(format!("<{}> must not stand here", crate::values::excerpt(name))),
+            Text(_) => return Err(SchemaError::Unexpected { name: excerpt(name) }),
             Sequence(parts) => (parts, false),
             Choice(parts) => (parts, true),
         };
         if is_choice && self.count > 0 {
-            return Err(format!("<{}> must not stand beside another choice", crate::values::excerpt(name)));
+            return Err(SchemaError::SecondChoice { name: excerpt(name) });
         }
         let (mut index, mut count) = (self.next, self.count);
         while let Some(part) = parts.get(index) {
             if part.name == name && is_defined_in(part, version) {
                 if count >= part.max {
-                    return Err(format!("<{name}> stands here more than {} times", part.max));
+                    return Err(SchemaError::TooMany { name: part.name, max: part.max });
                 }
                 (self.next, self.count) =
                     (index, if part.max == UNBOUNDED { 1 } else { count.saturating_add(1) });
                 return Ok(*part);
             }
             if !is_choice && count < min_occurs(part, version) {
-                return Err(format!(
-                    "<{}> stands where <{}> must be",
-                    crate::values::excerpt(name),
-                    part.name
-                ));
+                return Err(SchemaError::Misplaced { name: excerpt(name), expected: part.name });
             }
             (index, count) = (index + 1, 0);
         }
-        Err(format!("<{}> must not stand here", crate::values::excerpt(name)))
+        Err(SchemaError::Unexpected { name: excerpt(name) })
     }
 
     /// Checks that the element is complete and may close.
-    pub(super) fn close(&self, version: SchemaVersion) -> Result<(), String> {
+    pub(super) fn close(&self, version: SchemaVersion) -> Result<(), SchemaError> {
         match self.content {
             Any | Text(_) => Ok(()),
             Choice(_) if self.count > 0 => Ok(()),
-            Choice(_) => Err("a required choice element is missing".to_owned()),
+            Choice(_) => Err(SchemaError::MissingChoice),
             Sequence(parts) => {
                 let missing = parts.iter().enumerate().skip(self.next).find(|(index, part)| {
                     let occurrences = if *index == self.next { self.count } else { 0 };
                     occurrences < min_occurs(part, version)
                 });
-                missing.map_or(Ok(()), |(_, part)| Err(format!("<{}> is missing", part.name)))
+                missing.map_or(Ok(()), |(_, part)| Err(SchemaError::Missing { name: part.name }))
             }
         }
     }

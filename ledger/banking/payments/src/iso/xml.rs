@@ -9,6 +9,7 @@
 use crate::parser_bounds::{TokenByteCounter, TokenLimiter};
 use crate::reason::FileError;
 use fen_messages::{LocalizableMessage, message};
+use quick_xml::events::attributes::AttrError;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::io::{BufReader, Chain, Cursor, Read};
@@ -146,7 +147,7 @@ impl<R: Read> XmlReader<R> {
                     };
                     state
                         .handle_event(event)
-                        .map_err(|message| FileError::malformed(format!("byte {position}"), message))
+                        .map_err(|error| FileError::malformed(format!("byte {position}"), error.to_string()))
                 }
                 Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
             };
@@ -157,6 +158,41 @@ impl<R: Read> XmlReader<R> {
             }
         }
     }
+}
+
+/// The reason why an event is rejected.
+#[derive(Debug, thiserror::Error)]
+enum XmlError {
+    #[error("the XML declaration must come first")]
+    MisplacedDeclaration,
+    #[error("document type declarations (DOCTYPE) are not allowed in messages")]
+    DocumentType,
+    #[error("processing instructions are not allowed in messages")]
+    ProcessingInstruction,
+    #[error("an empty element was not expanded into start and end tags")]
+    UnexpandedElement,
+    #[error("the file is truncated: it ends in the middle of an element")]
+    Truncated,
+    #[error("the document has more than one root element")]
+    SecondRoot,
+    #[error("not XML: text outside the root element")]
+    TextOutsideRoot,
+    #[error("elements are nested deeper than {XML_DEPTH_MAX} levels")]
+    TooDeep,
+    #[error("an element has more than {ATTRIBUTES_MAX} attributes")]
+    TooManyAttributes,
+    #[error("text is longer than {TOKEN_BYTES_MAX} bytes")]
+    TextTooLong,
+    #[error("not well-formed XML: {0}")]
+    Attribute(AttrError),
+    #[error("not well-formed XML: {0}")]
+    AttributeValue(Box<quick_xml::Error>),
+    #[error(transparent)]
+    CharacterReference(Box<quick_xml::Error>),
+    #[error("character {} is not allowed in XML", .0.escape_default())]
+    InvalidCharacter(char),
+    #[error("unknown entity &{0};: only the five predefined XML entities are supported")]
+    UnknownEntity(String),
 }
 
 /// The parser state that an event updates.
@@ -171,7 +207,7 @@ struct EventState<'a> {
 }
 
 impl EventState<'_> {
-    fn handle_event(&mut self, event: Event<'_>) -> Result<Option<XmlToken>, String> {
+    fn handle_event(&mut self, event: Event<'_>) -> Result<Option<XmlToken>, XmlError> {
         match event {
             Event::Start(start) => {
                 self.open(&start)?;
@@ -184,7 +220,10 @@ impl EventState<'_> {
             Event::Text(text) => self.push(&text.xml10_content())?,
             Event::CData(text) => self.push(&text.xml10_content())?,
             Event::GeneralRef(name) => {
-                let character = match name.resolve_char_ref().map_err(|error| error.to_string())? {
+                let character = match name
+                    .resolve_char_ref()
+                    .map_err(|error| XmlError::CharacterReference(Box::new(error)))?
+                {
                     Some(character) => character,
                     None => predefined_entity(&name.into_inner())?,
                 };
@@ -192,19 +231,19 @@ impl EventState<'_> {
             }
             Event::Decl(_) => {
                 if !self.is_first {
-                    return Err("the XML declaration must come first".into());
+                    return Err(XmlError::MisplacedDeclaration);
                 }
             }
             Event::Comment(_) => {}
             Event::DocType(_) => {
-                return Err("document type declarations (DOCTYPE) are not allowed in messages".into());
+                return Err(XmlError::DocumentType);
             }
-            Event::PI(_) => return Err("processing instructions are not allowed in messages".into()),
-            Event::Empty(_) => return Err("an empty element was not expanded into start and end tags".into()),
+            Event::PI(_) => return Err(XmlError::ProcessingInstruction),
+            Event::Empty(_) => return Err(XmlError::UnexpandedElement),
             Event::Eof => {
                 *self.has_ended = true;
                 if *self.depth > 0 {
-                    return Err("the file is truncated: it ends in the middle of an element".into());
+                    return Err(XmlError::Truncated);
                 }
                 return Ok(Some(XmlToken::End));
             }
@@ -212,58 +251,53 @@ impl EventState<'_> {
         Ok(None)
     }
 
-    fn open(&mut self, start: &BytesStart<'_>) -> Result<(), String> {
+    fn open(&mut self, start: &BytesStart<'_>) -> Result<(), XmlError> {
         if *self.depth == 0 && std::mem::replace(self.has_root, true) {
-            return Err("the document has more than one root element".into());
+            return Err(XmlError::SecondRoot);
         }
         *self.depth += 1;
         if *self.depth > XML_DEPTH_MAX {
-            return Err(format!("elements are nested deeper than {XML_DEPTH_MAX} levels"));
+            return Err(XmlError::TooDeep);
         }
         self.name.clear();
         self.name.push_str(start.name().as_ref());
         self.attributes.clear();
         for attribute in start.attributes() {
-            let attribute = attribute.map_err(|error| format!("not well-formed XML: {error}"))?;
+            let attribute = attribute.map_err(XmlError::Attribute)?;
             if self.attributes.len() == ATTRIBUTES_MAX {
-                return Err(format!("an element has more than {ATTRIBUTES_MAX} attributes"));
+                return Err(XmlError::TooManyAttributes);
             }
             let value = attribute
                 .normalized_value(XmlVersion::Implicit1_0)
-                .map_err(|error| format!("not well-formed XML: {error}"))?;
+                .map_err(|error| XmlError::AttributeValue(Box::new(error)))?;
             self.attributes.push((attribute.key.as_ref().to_owned(), value.into_owned()));
         }
         Ok(())
     }
 
-    fn push(&mut self, text: &str) -> Result<(), String> {
+    fn push(&mut self, text: &str) -> Result<(), XmlError> {
         if let Some(character) = text.chars().find(|character| !is_xml_char(*character)) {
-            return Err(format!("character {} is not allowed in XML", character.escape_default()));
+            return Err(XmlError::InvalidCharacter(character));
         }
         if *self.depth == 0 && !text.trim_matches(['\u{feff}', ' ', '\n', '\r', '\t']).is_empty() {
-            return Err("not XML: text outside the root element".into());
+            return Err(XmlError::TextOutsideRoot);
         }
         if self.text.len() + text.len() > TOKEN_BYTES_MAX {
-            return Err(format!("text is longer than {TOKEN_BYTES_MAX} bytes"));
+            return Err(XmlError::TextTooLong);
         }
         self.text.push_str(text);
         Ok(())
     }
 }
 
-fn predefined_entity(name: &str) -> Result<char, String> {
+fn predefined_entity(name: &str) -> Result<char, XmlError> {
     Ok(match name {
         "amp" => '&',
         "lt" => '<',
         "gt" => '>',
         "quot" => '"',
         "apos" => '\'',
-        _ => {
-            return Err(format!(
-                "unknown entity &{};: only the five predefined XML entities are supported",
-                crate::values::excerpt(name)
-            ));
-        }
+        _ => return Err(XmlError::UnknownEntity(crate::values::excerpt(name))),
     })
 }
 

@@ -68,9 +68,8 @@ pub(crate) fn erase_on_nodes(
 ) -> Result<(Vec<String>, bool), LedgerError> {
     let exists = nodes.read(file_ids.key(), 0, 0)?.1 > 0;
     let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, exists)) };
-    let read_error = |error: io::Error| LedgerError::Other(error.to_string());
     let spans = open_on_nodes(nodes, file_ids).map(|store| store.text_byte_ranges(payment)).transpose();
-    let (spans, mut missing) = (spans.map_err(read_error)?.unwrap_or_default(), Vec::new());
+    let (spans, mut missing) = (spans.map_err(LedgerError::ReadTexts)?.unwrap_or_default(), Vec::new());
     for span in &spans {
         missing.extend(nodes.erase(file_ids.key(), Some(*span))?);
     }

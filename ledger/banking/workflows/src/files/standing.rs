@@ -34,7 +34,7 @@ impl PaymentFiles<'_> {
         let created = created.map_err(|error| match error {
             RunError::File(error) => FileStoreError::Rejected(error).into(),
             RunError::Ledger(error) => PaymentFilesError::Books(error),
-            RunError::Spool(_) => PaymentFilesError::Stopped(error),
+            RunError::Rules(_) | RunError::Spool(_) => PaymentFilesError::Stopped(error),
         })?;
         if let Some(nodes) = &self.nodes {
             self.report_missing_nodes(self.store.replicate_instruction_texts(&created, &**nodes));

@@ -13,6 +13,7 @@ use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweep;
+use crate::error::DecodeError;
 use crate::loan::order::LoanAction;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_ACTION};
@@ -298,9 +299,12 @@ impl AgreementCommand {
     /// # Errors
     /// Returns an error message if the bytes are not an agreement command of this release.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| {
-            format!("cannot decode {} bytes as an agreement command of this release", body.len())
-        })
+        Self::parse(body).map_err(|error| error.to_string())
+    }
+
+    /// Like [`Self::decode`], with a typed error.
+    pub(crate) fn parse(body: &[u8]) -> Result<Self, DecodeError> {
+        Self::read(body).ok_or(DecodeError::AgreementCommand { bytes: body.len() })
     }
 
     fn read(body: &[u8]) -> Option<Self> {

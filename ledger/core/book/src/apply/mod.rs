@@ -50,8 +50,8 @@ impl Book {
         );
         self.ended_pendings.clear();
         self.day_end_item = None;
-        #[cfg(feature = "planted")]
-        crate::planted::fail_if_injected(command);
+        #[cfg(feature = "fault-injection")]
+        crate::fault_injection::fail_if_injected(command);
         self.expire_pending_transfers(now);
         // The passage of time has no caller to record.
         if !matches!(command, Command::Pulse | Command::Behave(_) | Command::Caller(_)) {

@@ -31,5 +31,5 @@ pub(crate) use register::CollectionTables;
 pub use register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 pub use view::{
     CasePage, CollectionsReportTotal, CollectionsView, GroupBy, ListCursor, LoanCollectionCase, LoanFilter,
-    OverdueLoanSelection, WorkListSortOrder,
+    OverdueLoanSelection, ParseCursorError, WorkListSortOrder,
 };

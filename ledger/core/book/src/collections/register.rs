@@ -9,6 +9,7 @@ use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::RestoreError;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
@@ -357,8 +358,8 @@ impl CollectionCaseRegister {
     }
 
     /// Rebuilds the state from a checkpoint.
-    pub(crate) fn restore(tables: CollectionTables) -> Result<Self, String> {
-        Self::read(tables).ok_or_else(|| "the pages do not hold the collections register".to_owned())
+    pub(crate) fn restore(tables: CollectionTables) -> Result<Self, RestoreError> {
+        Self::read(tables).ok_or(RestoreError::Collections)
     }
 
     fn read(tables: CollectionTables) -> Option<Self> {

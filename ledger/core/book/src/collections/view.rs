@@ -104,14 +104,20 @@ impl fmt::Display for ListCursor {
     }
 }
 
-impl FromStr for ListCursor {
-    type Err = String;
+/// The text is not a [`ListCursor`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("is not the `next` cursor of a previous page")]
+#[non_exhaustive]
+pub struct ParseCursorError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for ListCursor {
+    type Err = ParseCursorError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parts = text.strip_prefix('c').and_then(|rest| rest.split_once('.'));
         let cursor =
             parts.and_then(|(rank, id)| Some(Self { rank: rank.parse().ok()?, loan_id: id.parse().ok()? }));
-        cursor.ok_or_else(|| "is not the `next` cursor of a previous page".to_owned())
+        cursor.ok_or(ParseCursorError)
     }
 }
 

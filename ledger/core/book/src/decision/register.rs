@@ -10,6 +10,7 @@ use super::score::{Score, ScoreScale};
 use super::{FILES_MAX, Hash};
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::RestoreError;
 use crate::home::{Side, Slots};
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
@@ -362,9 +363,8 @@ impl Decisions {
     ///
     /// # Errors
     /// Returns an error message if the bytes and the table are inconsistent.
-    pub(crate) fn restore(bytes: &[u8], records: DecisionTable) -> Result<Self, String> {
-        Self::read(bytes, records)
-            .ok_or_else(|| "the decisions in the checkpoint are corrupt or inconsistent".to_owned())
+    pub(crate) fn restore(bytes: &[u8], records: DecisionTable) -> Result<Self, RestoreError> {
+        Self::read(bytes, records).ok_or(RestoreError::Decisions)
     }
 
     fn read(bytes: &[u8], records: DecisionTable) -> Option<Self> {

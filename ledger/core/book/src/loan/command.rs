@@ -10,6 +10,7 @@ use super::product_status::ProductStatus;
 use super::status::LoanStatus;
 pub use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::DecodeError;
 use crate::outcome::Outcome;
 use crate::quantity::{BusinessDate, TransferId};
 
@@ -99,7 +100,7 @@ impl LoanCommand {
     /// # Errors
     /// Returns an error message if the bytes are not a command that this release supports.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| decode_error(body))
+        Self::read(body).ok_or_else(|| DecodeError::LoanCommand { bytes: body.len() }.to_string())
     }
 
     fn read(body: &[u8]) -> Option<Self> {
@@ -123,9 +124,14 @@ impl LoanCommand {
     /// # Errors
     /// Same as [`LoanCommand::decode`].
     pub fn check(body: &[u8]) -> Result<(), String> {
+        Self::validate(body).map_err(|error| error.to_string())
+    }
+
+    /// Like [`Self::check`], with a typed error.
+    pub(crate) fn validate(body: &[u8]) -> Result<(), DecodeError> {
         let is_valid = LoanOrderDecoder::from_body(body)
             .map_or_else(|| Self::read(body).is_some(), |orders| orders.event_and_reversed_ids().is_some());
-        if is_valid { Ok(()) } else { Err(decode_error(body)) }
+        if is_valid { Ok(()) } else { Err(DecodeError::LoanCommand { bytes: body.len() }) }
     }
 
     /// Returns the number of events in an encoded command and the timestamps that they need, or zeros if it
@@ -148,10 +154,6 @@ impl LoanCommand {
             .and_then(LoanOrderDecoder::event_and_reversed_ids)
             .unwrap_or_default()
     }
-}
-
-fn decode_error(body: &[u8]) -> String {
-    format!("{} bytes are not a loan command of this release", body.len())
 }
 
 /// An iterator that lazily decodes the events of a command.

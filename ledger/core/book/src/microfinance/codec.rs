@@ -10,6 +10,7 @@ use super::takings::{PeriodRepayments, TakingsLoan};
 use super::takings_account::{RepaymentInterval, SaleReversalRefund};
 use super::terms::TakingsTerms;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::RestoreError;
 use crate::loan::money::Money;
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use std::collections::BTreeSet;
@@ -274,15 +275,14 @@ impl MicrofinanceRegister {
     }
 
     /// Restores the state from the zero-padded bytes of a checkpoint.
-    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, RestoreError> {
         let (mut state, mut reader) = (Self::default(), FieldReader::new(bytes));
         let is_valid = reader.is_at_end()
             || reader.u8() == Some(STATE_VERSION)
                 && state.read_takings(&mut reader).is_some()
                 && state.read_securities(&mut reader).is_some()
                 && reader.has_only_zeros();
-        let error = || "the takings loans or the security in the checkpoint are malformed".to_owned();
-        is_valid.then_some(state).ok_or_else(error)
+        is_valid.then_some(state).ok_or(RestoreError::Microfinance)
     }
 
     fn write_takings(&self, writer: &mut FieldWriter) {

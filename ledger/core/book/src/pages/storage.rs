@@ -11,13 +11,16 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 /// The number of cached pages: 16 MiB.
 const CACHED_PAGES_MAX: usize = 256;
 
+/// The error of a [`PageSource`]. Its concrete type belongs to the storage layer, which the book does not know.
+pub type PageSourceError = Box<dyn std::error::Error + Send + Sync>;
+
 /// The pages of one durable checkpoint. They must not change for as long as the value exists.
 pub trait PageSource: Send + Sync + RefUnwindSafe {
     /// Reads and verifies a page. Returns `None` if the checkpoint has no such page.
     ///
     /// # Errors
-    /// Returns an error message if the page is corrupt or cannot be read.
-    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, String>;
+    /// Returns an error if the page is corrupt or cannot be read.
+    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, PageSourceError>;
 
     /// Returns the first half of a page's SHA-256, if it is known without reading the page.
     fn hash(&self, table: u16, page: u32) -> Option<[u8; 16]>;
@@ -55,7 +58,7 @@ impl CachedPageSource {
         let reason = match self.source.read(table, page) {
             Ok(Some(bytes)) if bytes.len() == PAGE_BYTES => return bytes,
             Ok(Some(_) | None) => format!("page {page} of table {table} is missing from the checkpoint"),
-            Err(reason) => reason,
+            Err(error) => error.to_string(),
         };
         let message = format!("cannot read retired records: {reason}");
         self.failure.get_or_init(|| message.clone());

@@ -2,7 +2,7 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "tests only use small numbers")]
 
-use super::{AnyTieredTable, CachedPageSource, PageSource, TieredTable, per_page};
+use super::{AnyTieredTable, CachedPageSource, PageSource, PageSourceError, TieredTable, per_page};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::slots::hash_of;
 use crate::tables::Table;
@@ -19,7 +19,7 @@ const TEST_TABLE: Table = Table::LoanRecords;
 struct StoredPages(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
 
 impl PageSource for StoredPages {
-    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, String> {
+    fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, PageSourceError> {
         Ok(self.0.get(&(table, page)).map(|bytes| Vec::clone(bytes)))
     }
 

@@ -6,6 +6,7 @@ use super::{
     Batches, Decision, Instruction, Next, StandingInstructions, TEXT_BYTES_MAX,
 };
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::{DecodeError, RestoreError};
 use crate::outcome::Outcome;
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode, Timestamp};
 
@@ -240,10 +241,15 @@ impl BatchOrder {
     /// # Errors
     /// Returns an error message if the bytes are not a command that this release supports.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
+        Self::parse(bytes).map_err(|error| error.to_string())
+    }
+
+    /// Like [`Self::decode`], with a typed error.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = FieldReader::new(bytes);
         let command = Self::read(&mut reader);
         let command = command.filter(|_| reader.is_at_end());
-        command.ok_or_else(|| format!("{} bytes are not a registry command of this release", bytes.len()))
+        command.ok_or(DecodeError::RegistryCommand { bytes: bytes.len() })
     }
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
@@ -341,12 +347,17 @@ impl Batches {
     /// # Errors
     /// Returns an error message if the bytes were not produced by [`Batches::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
+        Self::restore(bytes).map_err(|error| error.to_string())
+    }
+
+    /// Like [`Self::from_bytes`], with a typed error.
+    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, RestoreError> {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
         let mut reader = FieldReader::new(bytes);
         let batches = Self::read(&mut reader).filter(|_| reader.has_only_zeros());
-        batches.ok_or_else(|| "the payment file registry in the checkpoint is malformed".into())
+        batches.ok_or(RestoreError::PaymentFiles)
     }
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {

@@ -3,6 +3,7 @@
 use super::rule::SpendingRule;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::customer::Customers;
+use crate::error::RestoreError;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
 use fen_terms::Day;
@@ -246,7 +247,7 @@ impl Purposes {
     ///
     /// # Errors
     /// Returns an error message if the bytes are malformed.
-    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, String> {
+    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, RestoreError> {
         let mut reader = FieldReader::new(bytes);
         let read = |reader: &mut FieldReader<'_>| {
             let mut purposes = Self::default();
@@ -263,7 +264,7 @@ impl Purposes {
             purposes.read_extension(reader)?;
             reader.has_only_zeros().then_some(purposes)
         };
-        read(&mut reader).ok_or_else(|| "the spending rules in the checkpoint are malformed".to_owned())
+        read(&mut reader).ok_or(RestoreError::SpendingRules)
     }
 
     /// Passes the serialised state to the callback. Equal books produce equal bytes.

@@ -13,6 +13,7 @@ use super::tables::{
 };
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::RestoreError;
 use crate::pages::{AnyTieredTable, PageCopy};
 use crate::quantity::AccountId;
 use crate::retirement::first_hashed_page;
@@ -451,9 +452,8 @@ impl Receivables {
     ///
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
-    pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, String> {
-        Self::read(tables)
-            .ok_or_else(|| "the receivables in the checkpoint are corrupt or inconsistent".to_owned())
+    pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, RestoreError> {
+        Self::read(tables).ok_or(RestoreError::Receivables)
     }
 
     fn read(tables: ReceivableTables) -> Option<Self> {

@@ -3,6 +3,9 @@
 use std::io;
 use thiserror::Error;
 
+/// The error with which a recovery callback rejects a frame. Its concrete type belongs to the log's owner.
+pub type VisitError = Box<dyn std::error::Error + Send + Sync>;
+
 /// An error of the log or of its underlying disk.
 #[derive(Debug, Error)]
 pub enum WalError {
@@ -94,14 +97,14 @@ pub enum WalError {
         segment: u64,
     },
     /// The recovery callback rejected a frame.
-    #[error("{file}, frame at byte {offset}: {reason}")]
+    #[error("{file}, frame at byte {offset}: {source}")]
     Rejected {
         /// The file.
         file: String,
         /// The byte offset of the frame.
         offset: u64,
-        /// The reason for the rejection.
-        reason: String,
+        /// The callback's error.
+        source: VisitError,
     },
     /// The options are inconsistent.
     #[error("invalid log options: {rule}")]

@@ -6,7 +6,7 @@
 
 use super::frame::{FRAME_BYTES_MAX, HEADER_BYTES, WalFrameHeader, WritePoint, compute_body_checksum};
 use super::segment::{FIRST_BATCH, SegmentInfo, segment_file_name};
-use super::{FramePosition, RecoveredFrame, SegmentNumber, WalError};
+use super::{FramePosition, RecoveredFrame, SegmentNumber, VisitError, WalError};
 use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, File};
 
 /// The number of bytes read at a time.
@@ -38,7 +38,8 @@ pub struct WalRecovery {
 }
 
 /// A callback that receives each frame. Returning an error aborts the open.
-pub(super) type FrameVisitor<'a> = dyn FnMut(FramePosition, RecoveredFrame<'_>) -> Result<(), String> + 'a;
+pub(super) type FrameVisitor<'a> =
+    dyn FnMut(FramePosition, RecoveredFrame<'_>) -> Result<(), VisitError> + 'a;
 
 /// A sliding window over a file, advanced with large reads.
 struct ReadWindow<'a> {
@@ -220,10 +221,10 @@ impl<'a> SegmentScanner<'a> {
         let Some(found) = header.recovered_frame(body) else { return Ok(()) };
         self.frames += 1;
         self.bytes += u64::from(header.length);
-        visit(header.position_at(offset), found).map_err(|reason| WalError::Rejected {
+        visit(header.position_at(offset), found).map_err(|source| WalError::Rejected {
             file: segment_file_name(self.opening.segment),
             offset,
-            reason,
+            source,
         })
     }
 

@@ -341,7 +341,7 @@ fn index_is_built_during_recovery() {
 
     let mut index = GroupIndex::new();
     let mut visit = |position, found: RecoveredFrame<'_>| {
-        index.apply_recovered_frame(position, &found).map_err(|error| error.to_string())
+        index.apply_recovered_frame(position, &found).map_err(Into::into)
     };
     let shared = Arc::new(disk.clone());
     let from = SegmentNumber::FIRST;
@@ -363,7 +363,7 @@ fn visitor_can_reject_a_frame() {
     let disk = MemoryDisk::new();
     write(&mut open(&disk).unwrap().wal, 0..3, 1).unwrap();
     disk.simulate_power_loss(0);
-    let mut visit = |_, _: RecoveredFrame<'_>| Err("a gap".to_owned());
+    let mut visit = |_, _: RecoveredFrame<'_>| Err("a gap".into());
     let shared = Arc::new(disk.clone());
     let error = Wal::open(
         shared,

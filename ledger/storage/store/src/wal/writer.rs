@@ -8,7 +8,7 @@ use super::segment::{self, FIRST_BATCH, SegmentInfo, parse_segment_file_name, se
 use super::spares::{SpaceAllocation, SpareFile};
 use super::{
     BODY_BYTES_MAX, FramePosition, GroupId, KEEP_BYTES_MAX, LogIndex, RecoveredFrame, SegmentNumber,
-    SpareFilePool, WalControl, WalEntry, WalError, WalOptions, WalReader, WalRecovery,
+    SpareFilePool, VisitError, WalControl, WalEntry, WalError, WalOptions, WalReader, WalRecovery,
 };
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, Disk, File};
@@ -133,7 +133,7 @@ impl Wal {
         directory: &Path,
         options: &WalOptions,
         from: SegmentNumber,
-        visit: &mut dyn FnMut(FramePosition, RecoveredFrame<'_>) -> Result<(), String>,
+        visit: &mut dyn FnMut(FramePosition, RecoveredFrame<'_>) -> Result<(), VisitError>,
     ) -> Result<(Self, WalRecovery), WalError> {
         segment::validate_options(options)?;
         let directory_name = directory.display().to_string();
@@ -200,7 +200,7 @@ impl Wal {
         directory: &Path,
         options: &WalOptions,
         from: SegmentNumber,
-        visit: &mut dyn FnMut(RecoveredFrame<'_>) -> Result<bool, String>,
+        visit: &mut dyn FnMut(RecoveredFrame<'_>) -> Result<bool, VisitError>,
     ) -> Result<(), WalError> {
         let directory_name = directory.display().to_string();
         let names = disk.list(directory).map_err(WalError::io_error_mapper(&directory_name, "listing"))?;
@@ -209,7 +209,7 @@ impl Wal {
         let mut visit_until_done = |_, found: RecoveredFrame<'_>| {
             is_done = !visit(found)?;
             // Stop here, because later frames may still be in flight.
-            if is_done { Err(String::new()) } else { Ok(()) }
+            if is_done { Err(StopReading.into()) } else { Ok(()) }
         };
         let read = read_all_segments(disk, directory, options, &live, &mut visit_until_done);
         if is_done { Ok(()) } else { read }
@@ -544,6 +544,11 @@ fn recover(
     }
     Ok(recovered)
 }
+
+/// Ends a scan early. [`Wal::read_from`] never returns it.
+#[derive(Debug, thiserror::Error)]
+#[error("the callback needs no more frames")]
+struct StopReading;
 
 /// Reads all segments without changing anything.
 fn read_all_segments(

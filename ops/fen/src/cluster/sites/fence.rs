@@ -159,7 +159,7 @@ pub(super) async fn check_switchover(
     // Nodes of release 0.3.0 do not report their log time.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
     let now = if before.log_time > 0 { before.log_time } else { u64::try_from(now).unwrap_or(u64::MAX) };
-    await_standby(client, successor, now).await?.map_err(|reason| rejected(&reason))?;
+    await_standby(client, successor, now).await?.map_err(|error| rejected(&error.to_string()))?;
     let after = client.status().await.map_err(client_failure)?;
     if after.split.is_some() || after.shards_last != before.shards_last {
         return Err(rejected("a shard is being added: repeat the command when the split is complete"));
@@ -178,7 +178,18 @@ pub(super) async fn await_handover(
             .with_help("restore the path from the log archive to the standby, then repeat the command with --successor")
     };
     let stopped_at = stopped_at.ok_or_else(|| incomplete("the site cannot write to its log archive"))?;
-    await_standby(client, successor, stopped_at).await?.map_err(|reason| incomplete(&reason))
+    await_standby(client, successor, stopped_at).await?.map_err(|error| incomplete(&error.to_string()))
+}
+
+/// The reason why no standby has reached a point in time.
+#[derive(Debug, thiserror::Error)]
+enum StandbyError {
+    #[error("standby {site} is {} s behind", behind_ms.div_ceil(1_000))]
+    Behind { site: String, behind_ms: u64 },
+    #[error("standby {site} cannot follow: {data_loss}")]
+    Blocked { site: String, data_loss: String },
+    #[error("no standby reports its progress")]
+    NoReports,
 }
 
 /// Waits until a standby has applied everything up to `log_time`. Returns its name, or the reason why none has.
@@ -186,7 +197,7 @@ async fn await_standby(
     client: &Client,
     successor: Option<&SuccessorSite>,
     log_time: u64,
-) -> Result<Result<String, String>, Failure> {
+) -> Result<Result<String, StandbyError>, Failure> {
     let (deadline, mut debounce) = (Instant::now() + STANDBY_TIMEOUT, ProblemDebouncer::default());
     loop {
         let standbys = match successor {
@@ -209,12 +220,12 @@ async fn await_standby(
         if debounce.update_and_check_persistent(working.is_empty()) || Instant::now() > deadline {
             return Ok(Err(match (working.first(), blocked.first()) {
                 (Some(standby), _) => {
-                    format!("standby {} is {} s behind", standby.site, standby.behind_ms.div_ceil(1_000))
+                    StandbyError::Behind { site: standby.site.clone(), behind_ms: standby.behind_ms }
                 }
                 (None, Some(standby)) => {
-                    format!("standby {} cannot follow: {}", standby.site, standby.data_loss)
+                    StandbyError::Blocked { site: standby.site.clone(), data_loss: standby.data_loss.clone() }
                 }
-                (None, None) => "no standby reports its progress".to_owned(),
+                (None, None) => StandbyError::NoReports,
             }));
         }
         tokio::time::sleep(POLL_INTERVAL).await;

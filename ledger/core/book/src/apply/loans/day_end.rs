@@ -239,8 +239,8 @@ impl Book {
         changes: &mut BTreeMap<ProductId, Position>,
     ) {
         self.day_end_item = Some(DayEndItem::Loan(slot).into());
-        #[cfg(feature = "planted")]
-        crate::planted::fail_at_loan(self.loans.register.record(slot).id);
+        #[cfg(feature = "fault-injection")]
+        crate::fault_injection::fail_at_loan(self.loans.register.record(slot).id);
         if self.reprice_or_requeue(slot, day, timestamp, prefetch) {
             return;
         }

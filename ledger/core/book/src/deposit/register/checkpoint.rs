@@ -10,6 +10,7 @@ use crate::deposit::paid_interest::NonEarningInterestState;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweeps;
 use crate::deposit::value_days::{PackedTable, ValueDays};
+use crate::error::RestoreError;
 use crate::pages::PageCopy;
 use crate::tables::{Table, TablePage};
 use zerocopy::IntoBytes;
@@ -150,9 +151,8 @@ impl Deposits {
         records: DepositTable,
         steps: ClosingBalanceTable,
         value_days: PackedTable,
-    ) -> Result<Self, String> {
-        Self::read(bytes, records, steps, value_days)
-            .ok_or_else(|| "the deposits in the checkpoint are corrupt or inconsistent".to_owned())
+    ) -> Result<Self, RestoreError> {
+        Self::read(bytes, records, steps, value_days).ok_or(RestoreError::Deposits)
     }
 
     fn read(

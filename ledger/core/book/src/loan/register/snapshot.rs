@@ -17,6 +17,7 @@ use super::{
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
 use crate::codec::{FieldReader, FieldWriter};
+use crate::error::RestoreError;
 use crate::loan::record::Loan;
 use crate::pages::AnyTieredTable;
 use crate::quantity::Timestamp;
@@ -371,9 +372,12 @@ impl Loans {
     ///
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
-    pub(crate) fn restore(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Result<Self, String> {
-        Self::from_snapshot_parts(bytes, tables, accounts)
-            .ok_or_else(|| "the loans in the checkpoint are corrupt or inconsistent".to_owned())
+    pub(crate) fn restore(
+        bytes: &[u8],
+        tables: LoanTables,
+        accounts: &Accounts,
+    ) -> Result<Self, RestoreError> {
+        Self::from_snapshot_parts(bytes, tables, accounts).ok_or(RestoreError::Loans)
     }
 
     fn from_snapshot_parts(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {

@@ -1,6 +1,6 @@
 //! Fault injection: assertions that fail on demand, so that tests can check what happens after one, and
 //! corrupt lists that an audit must detect. This file and all its callers are compiled only with the
-//! `planted` feature.
+//! `fault-injection` feature.
 //!
 //! A transfer or loan command fails if it has an injected id. A day-end fails when it reaches the loan with
 //! that id.
@@ -39,7 +39,7 @@ fn is_injected(id: u128) -> bool {
 
 pub(crate) fn fail_if_injected(command: &Command<'_>) {
     let ids: Vec<TransferId> = if let Command::CreateTransfers(events) = command {
-        assert!(!events.iter().any(fails_on_arrival), "a planted failure of a payment from another shard");
+        assert!(!events.iter().any(fails_on_arrival), "an injected failure of a payment from another shard");
         events.iter().map(|event| event.id).collect()
     } else if let Command::Loans(body) = command {
         crate::loan::command::LoanCommand::transfer_ids(body)
@@ -47,11 +47,11 @@ pub(crate) fn fail_if_injected(command: &Command<'_>) {
         return;
     };
     let failing_id = ids.into_iter().find(|id| is_injected(id.get()));
-    assert!(failing_id.is_none(), "a planted failure of {failing_id:?}");
+    assert!(failing_id.is_none(), "an injected failure of {failing_id:?}");
 }
 
 pub(crate) fn fail_at_loan(id: u128) {
-    assert!(!is_injected(id), "a planted failure of loan {id}");
+    assert!(!is_injected(id), "an injected failure of loan {id}");
 }
 
 /// Rebuilds the borrower lists with only the given loans, identified by slot. If `separately` is set, each

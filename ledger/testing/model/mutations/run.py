@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Applies mutations to the money code and reports which tests detect each: planted.py [--seconds N] [--first] [NAME ...]
+"""Applies mutations to the money code and reports which tests detect each: run.py [--seconds N] [--first] [NAME ...]
 
-All mutations of `faults.toml` are written into one copy of the tree, `target/planted`, which is built once with its tests.
-FEN_PLANTED enables one of them. Then each detector runs: the independent accountant, for at most --seconds; the golden
+All mutations of `mutations.toml` are written into one copy of the tree, `target/mutations`, which is built once with its tests.
+FEN_MUTATION enables one of them. Then each detector runs: the independent accountant, for at most --seconds; the golden
 scripts; and the table tests of the book and of deposits. Exits 1 if a mutation survives, or if a detector fails without a
 mutation. `--first` stops at the first detector that fails. A mutation that names an `invariant` has one detector only:
 random loan events, which must violate that invariant.
 
-`--plant FOLDER` only writes the mutations into an existing copy, and `--built FOLDER` uses a copy that is already built.
+`--write FOLDER` only writes the mutations into an existing copy, and `--built FOLDER` uses a copy that is already built.
 `--check` only verifies that each mutation's site still exists.
 """
 
@@ -28,7 +28,7 @@ from typing import Any
 import tomllib
 
 ROOT = Path(__file__).parents[4]
-COPY = ROOT / "target/planted"
+COPY = ROOT / "target/mutations"
 TESTS = {
     "golden scripts": ("fen-script", "scripts", "ledger/testing/script"),
     "tables": ("fen-book", "all", "ledger/core/book"),
@@ -36,17 +36,17 @@ TESTS = {
 INVARIANTS = ("fen-script", "loan_fuzz", "ledger/testing/script")
 LOAN_SEEDS = "2000000..2000400"
 SWITCH = """
-/// One of two values: the wrong one while the variable `FEN_PLANTED` names its fault.
-pub(crate) fn planted_fault<T>(name: &str, wrong: T, right: T) -> T {
-    static NAMED: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| std::env::var("FEN_PLANTED").ok());
+/// Returns the wrong value if `FEN_MUTATION` names this mutation.
+pub(crate) fn select_mutation<T>(name: &str, wrong: T, right: T) -> T {
+    static NAMED: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| std::env::var("FEN_MUTATION").ok());
     if NAMED.as_deref() == Some(name) { wrong } else { right }
 }
 """
 
 
-def faults() -> list[dict[str, Any]]:
+def mutations() -> list[dict[str, Any]]:
     """Reads the list of mutations."""
-    listed: list[dict[str, Any]] = tomllib.loads(Path(__file__).with_name("faults.toml").read_text())["fault"]
+    listed: list[dict[str, Any]] = tomllib.loads(Path(__file__).with_name("mutations.toml").read_text())["mutation"]
     return listed
 
 
@@ -59,26 +59,26 @@ def copy_tree() -> None:
             shutil.copy2(ROOT / name, COPY / name)
 
 
-def site_of(fault: dict[str, Any], text: str) -> str:
+def site_of(mutation: dict[str, Any], text: str) -> str:
     """Returns the code that a mutation replaces, which must occur exactly once in its file."""
-    place: str = fault.get("before", "") + fault["right"] + fault.get("after", "")
+    place: str = mutation.get("before", "") + mutation["right"] + mutation.get("after", "")
     if text.count(place) != 1:
-        sys.exit(f"{fault['name']}: {fault['file']} has `{place}` {text.count(place)} times, expected once")
+        sys.exit(f"{mutation['name']}: {mutation['file']} has `{place}` {text.count(place)} times, expected once")
     before, _, after = text.partition(place)
     if any(re.fullmatch(r"\w\w", edge) for edge in (before[-1:] + place[:1], place[-1:] + after[:1])):
-        sys.exit(f"{fault['name']}: in {fault['file']}, `{place}` starts or ends inside an identifier")
+        sys.exit(f"{mutation['name']}: in {mutation['file']}, `{place}` starts or ends inside an identifier")
     return place
 
 
-def plant(folder: Path) -> None:
+def write_mutations(folder: Path) -> None:
     """Writes every mutation next to the original expression."""
     switched = set()
-    for fault in faults():
-        path = folder / fault["file"]
-        text, before, after = path.read_text(), fault.get("before", ""), fault.get("after", "")
-        call = f'crate::planted_fault("{fault["name"]}", {fault["wrong"]}, {fault["right"]})'
-        path.write_text(text.replace(site_of(fault, text), before + call + after))
-        switched.add(folder / Path(*Path(fault["file"]).parts[:3]) / "src/lib.rs")
+    for mutation in mutations():
+        path = folder / mutation["file"]
+        text, before, after = path.read_text(), mutation.get("before", ""), mutation.get("after", "")
+        call = f'crate::select_mutation("{mutation["name"]}", {mutation["wrong"]}, {mutation["right"]})'
+        path.write_text(text.replace(site_of(mutation, text), before + call + after))
+        switched.add(folder / Path(*Path(mutation["file"]).parts[:3]) / "src/lib.rs")
     for path in switched:
         path.write_text(path.read_text() + SWITCH)
 
@@ -100,9 +100,9 @@ class Detector:
     evidence: str = ""
     """Text that the error output must contain."""
 
-    def detects(self, fault: str) -> bool:
+    def detects(self, mutation: str) -> bool:
         """Returns whether the suite fails with a mutation enabled."""
-        env = {**os.environ, "FEN_PLANTED": fault, "FEN_LOAN_SEEDS": LOAN_SEEDS}
+        env = {**os.environ, "FEN_MUTATION": mutation, "FEN_LOAN_SEEDS": LOAN_SEEDS}
         done = subprocess.run(self.command, cwd=self.folder, capture_output=True, check=False, env=env)
         return done.returncode != 0 and self.evidence.encode() in done.stderr
 
@@ -145,24 +145,24 @@ def main() -> int:
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--first", action="store_true")
     parser.add_argument("--check", action="store_true")
-    parser.add_argument("--plant", type=Path, metavar="FOLDER")
+    parser.add_argument("--write", type=Path, metavar="FOLDER")
     parser.add_argument("--built", type=Path, metavar="FOLDER")
     arguments = parser.parse_args()
     if arguments.check:
-        for fault in faults():
-            site_of(fault, (ROOT / fault["file"]).read_text())
+        for mutation in mutations():
+            site_of(mutation, (ROOT / mutation["file"]).read_text())
         return 0
-    if arguments.plant:
-        plant(arguments.plant)
+    if arguments.write:
+        write_mutations(arguments.write)
         return 0
     folder = arguments.built or COPY
     if not arguments.built:
         copy_tree()
-        plant(folder)
+        write_mutations(folder)
         build(folder)
     options, missed = detectors(folder, arguments.seconds), []
-    invariants = {fault["name"]: fault["invariant"] for fault in faults() if "invariant" in fault}
-    for name in ["", *(arguments.names or [fault["name"] for fault in faults()])]:
+    invariants = {mutation["name"]: mutation["invariant"] for mutation in mutations() if "invariant" in mutation}
+    for name in ["", *(arguments.names or [mutation["name"] for mutation in mutations()])]:
         suites = [invariant_detector(folder, invariants[name])] if name in invariants else options
         detecting = (detector.name for detector in suites if detector.detects(name))
         detected = list(islice(detecting, 1 if arguments.first else None))

@@ -1,0 +1,74 @@
+//! Errors in splitting a client's batch by shard.
+
+use thiserror::Error;
+
+/// The reason why a whole batch is rejected before it reaches a shard.
+#[derive(PartialEq, Eq, Debug, Error)]
+pub enum BatchError {
+    /// The cluster has no shards.
+    #[error("the cluster has not been initialised yet")]
+    NotInitialised,
+    /// An account record has the wrong size.
+    #[error("invalid account record size")]
+    AccountSize,
+    /// An opening record has the wrong size.
+    #[error("invalid opening record size")]
+    OpeningSize,
+    /// A limit change record has the wrong size.
+    #[error("a limit's size")]
+    LimitSize,
+    /// A transfer record has the wrong size.
+    #[error("a transfer's size")]
+    TransferSize,
+    /// An account that spans all shards is opened with a limit or a balance.
+    #[error(
+        "openings[{event}].account.id: the bank's own accounts are spread over all shards; open the \
+         account without a limit or balance, then post transfers"
+    )]
+    OpeningOfBankAccount {
+        /// The event's index in the batch.
+        event: usize,
+    },
+    /// An opening balance comes from an account on another shard.
+    #[error("openings[{event}].contra_account_id: is on another shard; use one of the bank's own accounts")]
+    ContraAccountOnOtherShard {
+        /// The event's index in the batch.
+        event: usize,
+    },
+    /// A limit is set on an account that spans all shards.
+    #[error(
+        "changes[{event}].account_id: the bank's own accounts are spread over all shards and cannot have \
+         a limit"
+    )]
+    LimitOnBankAccount {
+        /// The event's index in the batch.
+        event: usize,
+    },
+    /// Receipts are requested for an event that involves several shards.
+    #[error(
+        "event {event} is a cross-shard transfer or is linked across shards, so its resulting balances \
+         cannot be read atomically; send it without requesting receipts"
+    )]
+    ReceiptsAcrossShards {
+        /// The event's index in the batch.
+        event: usize,
+    },
+    /// An event is linked to one on another shard.
+    #[error(
+        "events {event} and {} are linked but belong to different shards: a chain is atomic within one shard",
+        .event + 1
+    )]
+    ChainAcrossShards {
+        /// The index of the first of the two events.
+        event: usize,
+    },
+    /// An event references a clearing account.
+    #[error(
+        "event {event} references a cross-shard clearing account, which is reserved for the cluster's \
+         internal use"
+    )]
+    ClearingAccount {
+        /// The event's index in the batch.
+        event: usize,
+    },
+}

@@ -1,0 +1,95 @@
+//! Rejections of changes to the cluster directory. The directory's response to a rejected change is the message.
+
+use super::SHARDS_MAX;
+use fen_access::AccessDenial;
+use thiserror::Error;
+
+/// The reason why a change is rejected.
+#[derive(Debug, Error)]
+pub(crate) enum ChangeError {
+    #[error("the cluster has not been initialised yet: run fen cluster init")]
+    NotInitialised,
+    #[error("the cluster is already initialised")]
+    AlreadyInitialised,
+    #[error("a cluster needs at least one node and 1 to {SHARDS_MAX} shards")]
+    InvalidClusterSize,
+    #[error("a cluster needs at least one node and an initialised cluster directory")]
+    NothingToRestore,
+    /// The message starts with the denial's code, because the response has no field for it.
+    #[error("{}", encode_denial(.0))]
+    Unauthorised(AccessDenial),
+    /// Access control rejected a change to its own state.
+    #[error(transparent)]
+    Access(fen_access::AccessChangeError),
+    #[error("ledger_must_not_change")]
+    CurrencyChanged,
+    #[error("a cluster can store at most {max} products, counting each version")]
+    TooManyProducts { max: usize },
+    #[error("node: 0 is not a valid node id; ids start at 1")]
+    ZeroNodeId,
+    #[error("node {node}: the id is taken; a new node needs one that was never used")]
+    NodeIdTaken { node: u64 },
+    #[error("node {node}: node {other} already uses one of its addresses")]
+    JoinAddressTaken { node: u64, other: u64 },
+    #[error("node {node}: node {other} already uses one of these addresses")]
+    NewAddressTaken { node: u64, other: u64 },
+    #[error("node {node}: there is no such node")]
+    UnknownNode { node: u64 },
+    #[error("node {node} cannot be replaced: it does not exist or is already leaving")]
+    NotReplaceable { node: u64 },
+    #[error("cannot remove node {node}: no such node")]
+    UnknownNodeToRemove { node: u64 },
+    #[error("cannot remove node {node}: it is the last one in the cluster")]
+    LastNode { node: u64 },
+    #[error("node {node} is not being removed, or still has a shard replica")]
+    NotRetirable { node: u64 },
+    #[error("there is no shard {group}")]
+    UnknownShard { group: u32 },
+    #[error("shard {group}: no other node can host it")]
+    NoOtherHost { group: u32 },
+    #[error("node {node}: there is no such node; add it first")]
+    UnknownTargetNode { node: u64 },
+    #[error("node {node} has no replica of shard {group}")]
+    NoReplica { node: u64, group: u32 },
+    #[error("node {node} already has a replica of shard {group}")]
+    ReplicaExists { node: u64, group: u32 },
+    #[error("the balancer's plan is out of date")]
+    StaleBalancerPlan,
+    #[error("shard {group} is being created: wait until the split completes")]
+    SplitInProgress { group: u32 },
+    #[error("the next shard is {next}, and a cluster has at most {SHARDS_MAX}")]
+    InvalidShardNumber { next: u32 },
+    #[error("a shard needs one or more distinct nodes of the cluster")]
+    InvalidShardNodes,
+    #[error("shard {parent} does not exist or has too few slots to split")]
+    NotSplittable { parent: u32 },
+    #[error("no split is creating shard {group}")]
+    UnknownSplit { group: u32 },
+    #[error("the split was aborted")]
+    SplitAborted,
+    #[error("the split has taken effect: shard {group} can no longer be cancelled")]
+    SplitTookEffect { group: u32 },
+    #[error("this site is a standby: it follows the splits of its primary")]
+    SplitOnStandby,
+    #[error("this site is not following a split that creates shard {group}")]
+    SplitNotFollowed { group: u32 },
+    #[error("only a standby can apply replicated entries")]
+    ReplicationOnPrimary,
+    #[error("this site is a standby and needs no fence: stop its nodes instead")]
+    FenceOnStandby,
+    #[error("this site is not a standby, so it cannot be promoted")]
+    PromotionOfPrimary,
+    #[error("authentication required: grants are enforced")]
+    AnonymousPromotion,
+    #[error(transparent)]
+    PromotionDenied(AccessDenial),
+}
+
+fn encode_denial(denial: &AccessDenial) -> String {
+    fen_access::denial::encode(&denial.to_string(), matches!(denial, AccessDenial::NeedsApproval { .. }))
+}
+
+/// A change that this release cannot read.
+#[derive(Debug, Error)]
+#[error("cannot decode a cluster directory change: {0}")]
+pub(crate) struct UndecodableChange(#[from] serde_json::Error);

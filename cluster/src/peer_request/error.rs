@@ -1,0 +1,39 @@
+//! Errors in decoding a request from a peer.
+
+use std::str::Utf8Error;
+use thiserror::Error;
+
+/// The reason why a peer's request cannot be decoded.
+#[derive(PartialEq, Eq, Debug, Error)]
+pub enum PeerRequestError {
+    /// The request has no tag.
+    #[error("empty request")]
+    Empty,
+    /// The request uses an encoding that this node's protocol version lacks.
+    #[error("the request uses a newer protocol version")]
+    NewerProtocol,
+    /// Nothing follows the caller's name.
+    #[error("truncated request")]
+    Truncated,
+    /// A request on behalf of a caller wraps another such request.
+    #[error("a request cannot have more than one caller")]
+    NestedCaller,
+    /// A request for file names is shorter than its digest.
+    #[error("request is missing its digest")]
+    MissingDigest,
+    /// The request ends in the query's name.
+    #[error("truncated query")]
+    TruncatedQuery,
+    /// This release has no query of this name.
+    #[error("unknown query name {0}")]
+    UnknownQueryName(String),
+    /// This release has no request with this tag.
+    #[error("unknown query number {0}")]
+    UnknownQueryNumber(u8),
+    /// The name of a caller or a file is not valid UTF-8.
+    #[error(transparent)]
+    InvalidName(#[from] Utf8Error),
+    /// The protobuf message is malformed.
+    #[error(transparent)]
+    InvalidMessage(#[from] prost::DecodeError),
+}

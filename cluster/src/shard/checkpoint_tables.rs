@@ -1,0 +1,122 @@
+//! The tables that a cluster stores in a shard's checkpoint besides those of the book.
+
+use crate::shard::books::{ClockSlew, ShardLedger};
+use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
+use crate::shard::customer_records::{self, RecordPages};
+use crate::shard::error::CheckpointTableError;
+use crate::shard::id_records::{self, ForwardingRecords};
+use crate::shard::lending_quotas;
+use crate::shard::shard_dir::CorruptionError;
+use crate::shard::slot_ownership::{self, OwnershipPages};
+use fen_ledger::LedgerError;
+use fen_ledger::shard::Shard;
+use fen_net::INITIAL_BEHAVIOUR;
+use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};
+use fen_store::journal::Journal;
+use std::io;
+use std::sync::Arc;
+
+/// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time,
+/// and its position in a followed log. Present from behaviour version 2.
+const TIME_TABLE: u16 = 258;
+pub(crate) const TIME_PAGE: PageId = PageId { table: TIME_TABLE, page: 0 };
+
+/// The checkpoint table with the grants at the checkpoint's log position. Present from behaviour version 3.
+const GRANTS_TABLE: u16 = 259;
+
+/// The checkpoint table with the initiators of open cross-shard payments. Present from behaviour version 5.
+const INITIATORS_TABLE: u16 = 260;
+
+/// Returns a [`TIME_PAGE`] without a position in a followed log.
+pub(super) fn time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
+    let mut page = vec![0; PAGE_BYTES];
+    page[..8].copy_from_slice(&books.clock_slew().proposed.to_le_bytes());
+    page[8..16].copy_from_slice(&latest_log_time.to_le_bytes());
+    page
+}
+
+/// Returns the pages of the tables that every checkpoint writes in full. Forwarding records and customer records are
+/// written separately.
+pub(super) fn cluster_pages(books: &ShardLedger, time_page: Vec<u8>) -> io::Result<Vec<(PageId, Vec<u8>)>> {
+    let paged = |table, pages: Vec<Vec<u8>>| {
+        (0..).zip(pages).map(move |(page, bytes)| (PageId { table, page }, bytes))
+    };
+    let mut pages: Vec<_> =
+        paged(table::CROSS_SHARD_TABLE_ID, books.cross_shard_transfers().to_checkpoint_pages()).collect();
+    let slot_ownership =
+        books.slot_ownership().map(slot_ownership::SlotOwnership::to_checkpoint_pages).unwrap_or_default();
+    pages.extend(paged(slot_ownership::SLOT_OWNERSHIP_TABLE_ID, slot_ownership));
+    if !books.grants().is_empty() {
+        let grants = serde_json::to_vec(books.grants()).map_err(io::Error::other)?;
+        pages.extend(paged(GRANTS_TABLE, slot_ownership::split_into_pages(&grants)));
+    }
+    let initiators = books.cross_shard_transfers().initiators().all();
+    if !initiators.is_empty() {
+        let initiators = serde_json::to_vec(initiators).map_err(io::Error::other)?;
+        pages.extend(paged(INITIATORS_TABLE, slot_ownership::split_into_pages(&initiators)));
+    }
+    if books.behaviour() > INITIAL_BEHAVIOUR {
+        pages.push((TIME_PAGE, time_page));
+    }
+    let quotas = slot_ownership::split_into_pages(&books.lending_quotas().to_json_bytes());
+    pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
+    Ok(pages)
+}
+
+/// Restores the ledger from a checkpoint.
+pub(crate) fn restore_ledger(
+    number: u32,
+    behaviour_max: u16,
+    store: &PageStore,
+    journal: &Arc<Journal>,
+) -> io::Result<ShardLedger> {
+    let mut cross_shard_table = CrossShardTable::default();
+    let (mut ownership_pages, mut grants, mut initiators): (OwnershipPages, OwnershipPages, OwnershipPages) =
+        Default::default();
+    let mut pace = ClockSlew::default();
+    let mut forwarding_records = ForwardingRecords::default();
+    let (mut record_pages, mut quotas) = (RecordPages::default(), OwnershipPages::default());
+    let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
+        table::CROSS_SHARD_TABLE_ID => cross_shard_table.restore(bytes),
+        customer_records::CUSTOMER_RECORDS_TABLE_ID => record_pages.push_page(bytes),
+        slot_ownership::SLOT_OWNERSHIP_TABLE_ID => ownership_pages.push_page(bytes),
+        id_records::FORWARDING_RECORDS_TABLE_ID => forwarding_records.restore(bytes),
+        lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
+        GRANTS_TABLE => grants.push_page(bytes),
+        INITIATORS_TABLE => initiators.push_page(bytes),
+        TIME_TABLE => {
+            pace.proposed = bytes.first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
+            Ok(())
+        }
+        unknown => Err(CheckpointTableError::UnknownTable(unknown)),
+    };
+    let restored = Shard::restore_with_other_tables(store, journal.clone(), &mut |page, bytes| {
+        restore_page(page, bytes).map_err(|error| error.to_string())
+    });
+    let shard = restored.map_err(|error| {
+        if matches!(error, LedgerError::Damaged(_)) {
+            CorruptionError::new_io_error(error)
+        } else {
+            io::Error::other(error)
+        }
+    })?;
+    let slot_ownership = ownership_pages.decode("the slot ownership table").map_err(io::Error::other)?;
+    let grants = grants.decode("the grants table").map_err(io::Error::other)?;
+    let initiators = initiators.decode("the payment initiator table").map_err(io::Error::other)?;
+    cross_shard_table.restore_initiators(initiators.unwrap_or_default());
+    let behaviour = shard.book().behaviour().get();
+    Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
+        .with_customer_records(record_pages.decode().map_err(io::Error::other)?)
+        .with_behaviour(behaviour, behaviour_max)?
+        .with_id_records(forwarding_records)
+        .with_lending_quotas(
+            quotas.decode("the lending quotas").map_err(io::Error::other)?.unwrap_or_default(),
+        )
+        .with_clock_slew(pace)
+        .with_grants(grants.unwrap_or_default()))
+}
+
+/// Returns the latest log time in a checkpoint's [`TIME_PAGE`].
+pub(crate) fn log_time_in(page: &[u8]) -> u64 {
+    page.get(8..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
+}

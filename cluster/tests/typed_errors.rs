@@ -1,0 +1,95 @@
+//! Checks that no shipped function has a string as its error type, except those whose signatures are released.
+//!
+//! **Limits.** Only signatures that spell out `Result<_, String>` or `Result<_, &'static str>` are seen, not type aliases.
+
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+use crate::sources::{collect_crates, read_sources, tokens};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// The functions that keep a string error for released programs, by crate and module. See `compat/README.md`.
+const RELEASED: &[(&str, &[&str])] = &[
+    ("cluster/api::export", &["export_line"]),
+    ("cluster/api::feed", &["change", "feed_request"]),
+    // A macro that generates the converters of `records` and `reports`.
+    ("cluster/api::mapping", &["$"]),
+    ("cluster/api::records", &["position"]),
+    ("cluster/api::search", &["account_search", "read_turnover_request", "transfer_search"]),
+    ("cluster/api::statements", &["loan_postings", "statement", "statement_line"]),
+    ("cluster/api::token", &["for_token", "from_environment", "in_file", "new"]),
+    ("ledger/core/book::agreement::command", &["decode"]),
+    ("ledger/core/book::command", &["decode", "of_log"]),
+    ("ledger/core/book::loan::command", &["check", "decode"]),
+    ("ledger/core/book::non_money", &["applied"]),
+    ("ledger/core/book::payment_files::codec", &["decode", "from_bytes"]),
+    ("ledger/core/book::snapshot", &["finish", "of", "page"]),
+];
+
+/// Returns the names of the functions whose return type contains a `Result` with a string error.
+fn functions_with_string_errors(source: &str) -> BTreeSet<&str> {
+    let tokens = tokens(source);
+    let mut names = BTreeSet::new();
+    for start in (0..tokens.len()).filter(|index| tokens[*index] == "fn") {
+        let mut depth = 0;
+        let is_in_signature = |token: &&&str| {
+            depth += i32::from(["(", "["].contains(token)) - i32::from([")", "]"].contains(token));
+            depth > 0 || !["{", ";"].contains(token)
+        };
+        let signature = &tokens[start..][..tokens[start..].iter().take_while(is_in_signature).count()];
+        let returned =
+            signature.windows(2).position(|pair| pair == ["-", ">"]).map(|arrow| &signature[arrow + 2..]);
+        if returned.is_some_and(has_string_error) {
+            names.insert(signature[1]);
+        }
+    }
+    names
+}
+
+fn has_string_error(tokens: &[&str]) -> bool {
+    let mut open_generics = Vec::new();
+    for (index, token) in tokens.iter().enumerate() {
+        let before = &tokens[..index];
+        if *token == "<" {
+            open_generics.extend(before.last());
+        } else if *token == ">" && open_generics.pop() == Some(&"Result") {
+            let before = before.strip_suffix(&[","]).unwrap_or(before);
+            if before.ends_with(&[",", "String"]) || before.ends_with(&[",", "&", "'", "static", "str"]) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+#[test]
+fn only_released_functions_return_string_errors() {
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let (mut crates, mut found) = (Vec::new(), BTreeSet::new());
+    collect_crates(workspace, workspace, &mut crates).unwrap();
+    let is_shipped =
+        |name: &&String| !["/testing/", "benches", "compat", "xtask"].iter().any(|part| name.contains(part));
+    for name in crates.iter().filter(is_shipped) {
+        for (module, source) in read_sources(&workspace.join(name).join("src")).unwrap() {
+            let module = module.replacen("crate", name, 1);
+            found.extend(
+                functions_with_string_errors(&source).iter().map(|function| format!("{module}::{function}")),
+            );
+        }
+    }
+    let released = RELEASED.iter().flat_map(|(module, functions)| {
+        functions.iter().map(move |function| format!("{module}::{function}"))
+    });
+    let released: BTreeSet<String> = released.collect();
+    let differences: Vec<_> = found.symmetric_difference(&released).collect();
+    assert!(differences.is_empty(), "return an error enum, or update RELEASED: {differences:#?}");
+}
+
+#[test]
+fn string_errors_are_detected_in_return_types() {
+    let source = "fn plain(id: [u8; 16]) -> Result<(), String> {}
+        fn nested() -> io::Result<Result<Vec<u8>, &'static str>>;
+        fn typed() -> Result<HashMap<u64, String>, Error> {}
+        fn value() -> Result<String> { let _: Result<(), String>; }";
+    assert_eq!(functions_with_string_errors(source), BTreeSet::from(["nested", "plain"]));
+}

@@ -1,0 +1,80 @@
+//! The kinds of chart accounts.
+
+use fen_book::loan::control::Role;
+
+/// The type of a chart account.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AccountKind {
+    /// Resources that the bank owns.
+    Asset,
+    /// Amounts that the bank owes.
+    Liability,
+    /// The owners' share.
+    Equity,
+    /// The bank's earnings.
+    Income,
+    /// The bank's costs.
+    Expense,
+}
+
+impl AccountKind {
+    /// All kinds, in the order of the financial statements.
+    pub const ALL: [Self; 5] = [Self::Asset, Self::Liability, Self::Equity, Self::Income, Self::Expense];
+
+    /// Returns the name used in files.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Asset => "asset",
+            Self::Liability => "liability",
+            Self::Equity => "equity",
+            Self::Income => "income",
+            Self::Expense => "expense",
+        }
+    }
+
+    /// Returns whether this is an income statement account, which is closed at year end and is not on the
+    /// balance sheet.
+    pub const fn is_profit_and_loss(self) -> bool {
+        match self {
+            Self::Income | Self::Expense => true,
+            Self::Asset | Self::Liability | Self::Equity => false,
+        }
+    }
+
+    /// Returns whether the normal balance is a debit.
+    pub const fn is_debit(self) -> bool {
+        match self {
+            Self::Asset | Self::Expense => true,
+            Self::Liability | Self::Equity | Self::Income => false,
+        }
+    }
+
+    /// Returns the natural kind of a control account.
+    pub const fn for_role(role: Role) -> Self {
+        match role {
+            Role::Principal
+            | Role::InterestReceivable
+            | Role::FeeReceivable
+            | Role::PenaltyReceivable
+            | Role::Provision
+            | Role::Sold
+            | Role::Clearing
+            | Role::SubsidyReceivable
+            | Role::CompensationReceivable
+            | Role::InterestAccrued => Self::Asset,
+            Role::InterestIncome | Role::FeeIncome | Role::PenaltyIncome | Role::Recovery => Self::Income,
+            Role::Waived | Role::WrittenOff | Role::ProvisionExpense => Self::Expense,
+            Role::Suspense
+            | Role::Overpaid
+            | Role::Funder0
+            | Role::Funder1
+            | Role::Funder2
+            | Role::Funder3
+            | Role::Funder4
+            | Role::Funder5
+            | Role::Funder6
+            | Role::Funder7 => Self::Liability,
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Errors in one row of a bank's CSV file.
+
+use crate::date::{DateError, date_text};
+use fen_tabular::{AmountError, TableError};
+use std::fmt;
+use thiserror::Error;
+
+/// The reason why a row cannot be parsed with the mapping.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub(crate) enum RowError {
+    #[error("{}", table_error_message(.0))]
+    Table(TableError),
+    #[error("{location}: {error}")]
+    Cell { location: CellLocation, error: CellError },
+    #[error("no contra rule matches this row")]
+    NoContraRule,
+    #[error("too many contra rules")]
+    TooManyContraRules,
+    #[error("no code rule matches this row")]
+    NoCodeRule,
+    #[error("account '{name}' is in ledger {existing_ledger} in an earlier row, but in {ledger} here")]
+    LedgerConflict { name: String, existing_ledger: u32, ledger: u32 },
+    #[error(
+        "account '{name}' also appears as '{other}': a spreadsheet has stripped leading zeros; import the \
+         bank's original files, or save the column as text"
+    )]
+    StrippedZeros { name: String, other: String },
+    #[error("too many accounts in one file")]
+    TooManyAccounts,
+}
+
+/// The origin of an invalid value.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum CellLocation {
+    /// The column with this header name.
+    Named(String),
+    /// The column with this 1-based number.
+    Numbered(usize),
+    /// The mapping's `account.name`, which applies to all rows.
+    AccountName,
+}
+
+impl fmt::Display for CellLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Named(name) => write!(f, "column \"{name}\""),
+            Self::Numbered(number) => write!(f, "column {number}"),
+            Self::AccountName => f.write_str("account.name"),
+        }
+    }
+}
+
+/// The reason why a value is invalid.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub(crate) enum CellError {
+    #[error(transparent)]
+    Date(DateError),
+    #[error("{} is in the future: check the year", date_text(*.0))]
+    FutureDate(u32),
+    #[error("{0}; {help}", help = .0.help())]
+    Amount(AmountError),
+    #[error("'{0}' is in neither amount.sign.credit nor amount.sign.debit")]
+    UnknownSign(String),
+    #[error("exactly one of this column and the debit column must have an amount")]
+    NotExactlyOneAmount,
+    #[error("'{0}' is not among ledger.values")]
+    UnknownLedger(String),
+    #[error("no account is specified")]
+    MissingAccount,
+    #[error("'{0}' is not a number from 1 to 2^64 - 1; set account.id = \"derived\" for such names")]
+    InvalidAccountNumber(String),
+    #[error(
+        "'{name}' is {digits} reformatted by a spreadsheet or another program; format the column as text \
+         there, or set account.id = \"derived\" if this is the account's name"
+    )]
+    ReformattedAccount { name: String, digits: String },
+    #[error(
+        "'{0}' was shortened by a spreadsheet; format the column as text there, and copy the numbers from \
+         the bank's file again"
+    )]
+    Truncated(String),
+    #[error("'{0}' is not an integer within the field's range")]
+    InvalidUserData(String),
+}
+
+/// Describes an error without its line, and suggests the mapping key that corrects a wrong encoding.
+pub(crate) fn table_error_message(error: &TableError) -> String {
+    match error {
+        TableError::Encoding(encoding) => {
+            format!(
+                "{}; if so, set file.encoding = \"{}\"",
+                error.message(),
+                encoding.likely.name().to_lowercase()
+            )
+        }
+        TableError::Columns { .. }
+        | TableError::Truncated { .. }
+        | TableError::TooLong { .. }
+        | TableError::Unreadable { .. } => error.message(),
+    }
+}
