@@ -199,7 +199,7 @@ impl ApplyThread {
                 self.progress.bytes_since_checkpoint += command.encode().1.len() as u64;
                 self.shard.apply(logged.index, &command, logged.timestamp)
             };
-            self.progress.bytes_since_checkpoint += self.shard.take_day_end_bytes();
+            self.progress.bytes_since_checkpoint += self.shard.take_day_end_replay_cost_bytes();
             if let Err(error) = &result {
                 self.progress.fatal_error = Some(error.clone());
             }

@@ -258,7 +258,7 @@ impl<'a> LogReplay<'a> {
         self.is_applying = false;
         self.reply = Some(reply);
         self.replayed_entries += 1;
-        self.replayed_bytes += entry.body.len() as u64 + self.shard.take_day_end_bytes();
+        self.replayed_bytes += entry.body.len() as u64 + self.shard.take_day_end_replay_cost_bytes();
         Ok(())
     }
 

@@ -56,6 +56,10 @@ impl Shard {
         self.split_loans(moving, side);
     }
 
+    pub fn take_day_end_bytes(&mut self) -> u64 {
+        self.take_day_end_replay_cost_bytes()
+    }
+
     pub fn set_mender(&mut self, repairer: Option<Repairer>) {
         self.set_repairer(repairer);
     }

@@ -248,7 +248,7 @@ impl Shard {
 
     /// Returns the work of day-ends since the last call, as bytes of transfers that take about as long to
     /// replay. A day-end counts only once it completes, so that it never triggers a checkpoint midway.
-    pub fn take_day_end_bytes(&mut self) -> u64 {
+    pub fn take_day_end_replay_cost_bytes(&mut self) -> u64 {
         std::mem::take(&mut self.day_end_work.done)
     }
 
@@ -402,9 +402,9 @@ impl Shard {
         self.book.record_grants(grants);
     }
 
-    /// See [`Book::release_unpacked`].
-    pub fn release_unpacked(&mut self) {
-        self.book.release_unpacked();
+    /// See [`Book::free_unpacked_records`].
+    pub fn free_unpacked_records(&mut self) {
+        self.book.free_unpacked_records();
     }
 
     /// Calls [`Book::serve`] and then [`Book::pack_unserved`].

@@ -75,7 +75,7 @@ impl SkippedCommand {
         Self {
             reason: reason[..end].trim().to_owned(),
             quarantined,
-            set_aside: released_item(quarantined),
+            set_aside: to_legacy_day_end_item(quarantined),
             ..self
         }
     }
@@ -110,13 +110,13 @@ impl SkippedCommand {
             op: op.to_owned(),
             reason: reason.to_owned(),
             quarantined,
-            set_aside: released_item(quarantined),
+            set_aside: to_legacy_day_end_item(quarantined),
             digest,
         })
     }
 }
 
-fn released_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(DayEndItem, u128)> {
+fn to_legacy_day_end_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(DayEndItem, u128)> {
     quarantined.and_then(|(task, id)| Some((task.item()?, id)))
 }
 
@@ -285,7 +285,7 @@ mod tests {
             op: op.to_owned(),
             reason: "a, b: left == right, 7".to_owned(),
             quarantined,
-            set_aside: released_item(quarantined),
+            set_aside: to_legacy_day_end_item(quarantined),
             digest: [7; 32],
         };
         let loan = of("day_end", Some((DayEndItem::Loan(3).into(), u128::MAX)));

@@ -64,7 +64,7 @@ impl AssignmentStream {
         account_id(self.base + number)
     }
 
-    fn receivable_id(&self, receivable: u64) -> u128 {
+    fn receivable_id_from_index(&self, receivable: u64) -> u128 {
         1 << 127 | u128::from(self.base + receivable)
     }
 
@@ -74,7 +74,7 @@ impl AssignmentStream {
     }
 
     fn build_operation(&self, receivable: u64, act: ReceivableAction) -> AgreementOrder {
-        let order = ReceivableOrder { receivable_id: self.receivable_id(receivable), act };
+        let order = ReceivableOrder { receivable_id: self.receivable_id_from_index(receivable), act };
         AgreementOrder {
             account_id: self.account_id_for(receivable),
             effective_on: BusinessDate::default(),
@@ -211,7 +211,7 @@ impl ExpectedHoldings {
     pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
         for (receivable, expected) in (0_u64..).zip(&self.held) {
-            let id = self.assignments.receivable_id(receivable);
+            let id = self.assignments.receivable_id_from_index(receivable);
             let found = target.connection().run_report(report_query::Receivables(vec![id]))?;
             let mut held: BTreeMap<u128, u64> = BTreeMap::new();
             for holding in found.into_iter().flatten().flat_map(|receivable| receivable.holdings) {

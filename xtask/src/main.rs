@@ -109,6 +109,8 @@ const LINT_STEPS: &[CargoStep] = &[
         "--deny",
         "warnings",
     ]),
+    // The README's build has no optional features, and code that only they use would be dead in it.
+    cargo_step(&["clippy", "--locked", "--", "--deny", "warnings"]),
     // The workspace always enables the default features, which an embedding program can turn off.
     cargo_step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
 ];

@@ -327,8 +327,11 @@ impl BenchWorkload {
         })?;
         let ended = Instant::now();
         let (per_second, p99_ms) = parse_benchmark_output(&output)?;
-        let duration = Duration::try_from_secs_f64(to_f64(transfers) / per_second)
-            .map_err(|_| Error::Server(format!("TigerBeetle reported {per_second} transfers per second")))?;
+        let duration = Duration::try_from_secs_f64(to_f64(transfers) / per_second).map_err(|_| {
+            Error::Server(format!(
+                "TigerBeetle reported an invalid throughput: {per_second} transfers per second"
+            ))
+        })?;
         // The transfers are the benchmark's last phase. As for Fen, start-up and account creation are not counted.
         let before =
             samples.iter().find(|(at, _)| ended - *at <= duration).map_or(Duration::ZERO, |(_, cpu)| *cpu);

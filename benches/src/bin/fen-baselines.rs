@@ -76,7 +76,7 @@ fn load_latest_measurements() -> Result<Baselines, String> {
     Ok(Baselines { commit: fen_loadgen::commit().to_owned(), machine, median_ns })
 }
 
-fn save(file: &Path) -> Result<(), String> {
+fn save_baselines(file: &Path) -> Result<(), String> {
     let measured = load_latest_measurements()?;
     let text = serde_json::to_string_pretty(&measured).map_err(|error| error.to_string())?;
     fs::write(file, text + "\n").map_err(|error| format!("{}: {error}", file.display()))?;
@@ -114,7 +114,7 @@ fn main() -> ExitCode {
     let file = Path::new("benches/baselines.json");
     let args: Vec<String> = std::env::args().skip(1).collect();
     let result = match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["keep"] => save(file),
+        ["keep"] => save_baselines(file),
         ["compare"] => compare_with_baselines(file),
         ["--help" | "-h"] => {
             println!("{USAGE}");

@@ -21,7 +21,7 @@ pub(crate) struct MessageCatalog {
     pub(crate) frame: Frame,
     /// Error pages.
     pub(crate) errors: Errors,
-    /// Cluster pages for operators.
+    /// Messages of the operators' cluster pages.
     pub(crate) operators: Operators,
     /// Banking pages for staff.
     pub(crate) staff: Staff,

@@ -89,7 +89,11 @@ mod tests {
             [forms.form_state("anna", form), forms.form_state("bo", form)],
             [FormState::Done, FormState::New]
         );
-        assert_eq!(forms.form_state("anna", before), FormState::Unknown, "issued before the node started");
+        assert_eq!(
+            forms.form_state("anna", before),
+            FormState::Unknown,
+            "a form id issued before the node started has an unknown state"
+        );
         assert_eq!(forms.form_state("anna", 77), FormState::New, "an id chosen by a client program");
     }
 }

@@ -67,7 +67,7 @@ pub trait DiskHistory: Send + Sync + Debug {
     fn record_start(&self, peer: NodeId, start: NodeStart);
     /// Describes the state that a peer has observed but this node's disk lacks. Returns `None` if nothing is
     /// missing.
-    fn missing_state(&self, observed: &ObservedDisk) -> Option<String>;
+    fn describe_state_missing_from_disk(&self, observed: &ObservedDisk) -> Option<String>;
 }
 
 /// The evidence that a node runs on a stale copy of its disk.
@@ -80,7 +80,7 @@ pub enum StaleDiskError {
         node: NodeId,
         /// The node that observed the state.
         observer: NodeId,
-        /// The state, as described by [`DiskHistory::missing_state`].
+        /// The state, as described by [`DiskHistory::describe_state_missing_from_disk`].
         missing: String,
     },
     /// The node presented an earlier start than another node has observed.
@@ -205,7 +205,7 @@ impl LocalDisk {
         let start =
             NodeStart { data_dir_id: identity.data_dir_id, number: trailer.number, nonce: identity.start_id };
         let Some(history) = &self.history else { return Ok(start) };
-        if let Some(missing) = history.missing_state(&trailer.observed) {
+        if let Some(missing) = history.describe_state_missing_from_disk(&trailer.observed) {
             return Err(self.mark_stale(StaleDiskError::MissingState {
                 node: local,
                 observer: peer,
@@ -332,7 +332,7 @@ mod tests {
         fn record_start(&self, _peer: NodeId, start: NodeStart) {
             *self.1.lock().unwrap() = start;
         }
-        fn missing_state(&self, observed: &ObservedDisk) -> Option<String> {
+        fn describe_state_missing_from_disk(&self, observed: &ObservedDisk) -> Option<String> {
             (observed.start.number > self.0.number).then(|| format!("start {}", observed.start.number))
         }
     }

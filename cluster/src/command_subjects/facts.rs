@@ -27,7 +27,7 @@ pub(crate) trait CommandFacts {
     }
 
     /// Returns the amount of a loan event whose amount the ledger determines.
-    fn moved_by(&self, _order: &LoanOrder) -> Amount {
+    fn amount_moved_by(&self, _order: &LoanOrder) -> Amount {
         Amount::ZERO
     }
 

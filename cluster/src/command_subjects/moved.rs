@@ -122,9 +122,9 @@ pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Am
     match order.act.amount() {
         Some(amount) if amount != DUE => amount,
         Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
-            facts.moved_by(order)
+            facts.amount_moved_by(order)
         }
-        None if matches!(order.act, LoanAction::Reschedule(_)) => facts.moved_by(order),
+        None if matches!(order.act, LoanAction::Reschedule(_)) => facts.amount_moved_by(order),
         Some(_) | None => Amount::ZERO,
     }
 }

@@ -116,7 +116,7 @@ impl CommandFacts for GatewayFacts<'_> {
         product.map_or(0, |product| product.ledger)
     }
 
-    fn moved_by(&self, order: &LoanOrder) -> Amount {
+    fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
         let amount = self.loans.get(&order.id).and_then(|details| details.amount.parse().ok());
         amount.map_or(Amount::ZERO, Amount::new)
     }

@@ -547,7 +547,8 @@ impl Gateway {
         let mut details = Vec::new();
         if let CommandContent::Orders(orders) = content {
             for order in orders.iter().filter(|order| order.act.amount().is_none_or(|amount| amount == DUE)) {
-                let (amount, (ledger, _)) = (facts.moved_by(order), facts.loan_ledger_and_product(order, 0));
+                let (amount, (ledger, _)) =
+                    (facts.amount_moved_by(order), facts.loan_ledger_and_product(order, 0));
                 if !amount.is_zero() {
                     let name = classify_loan_event(&order.act).0.name();
                     details.push(format!("{name} concerns {}", payments::format_sum(ledger, amount)));

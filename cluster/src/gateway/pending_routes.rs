@@ -258,7 +258,7 @@ impl Gateway {
         if rejected.is_empty() {
             return Ok(());
         }
-        // A void of a reservation that cannot exist does nothing but burn its id.
+        // A void of a reservation that cannot exist does nothing but consume its id.
         let void = |event: &Transfer| Transfer {
             id: event.id,
             pending_id: NO_TRANSFER,

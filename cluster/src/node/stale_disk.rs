@@ -101,7 +101,7 @@ impl DiskHistory for DiskIdentityRecords {
         }
     }
 
-    fn missing_state(&self, seen: &ObservedDisk) -> Option<String> {
+    fn describe_state_missing_from_disk(&self, seen: &ObservedDisk) -> Option<String> {
         if seen.start.data_dir_id != self.incarnation.data_dir_id {
             return None;
         }
@@ -256,25 +256,25 @@ mod tests {
         let first = open_test_records(&disk);
         let image = disk.durable_copy();
         let second = open_test_records(&disk);
-        assert_eq!(second.missing_state(&sample_observation(&first)), None);
+        assert_eq!(second.describe_state_missing_from_disk(&sample_observation(&first)), None);
         for start in 2..9 {
             let copy = open_test_records(&image);
             assert_eq!(copy.start_count, start);
             assert!(
-                copy.missing_state(&sample_observation(&second))
+                copy.describe_state_missing_from_disk(&sample_observation(&second))
                     .unwrap()
                     .contains("a later start of it, number 2"),
                 "start {start}"
             );
             assert_eq!(
-                copy.missing_state(&sample_observation(&first)),
+                copy.describe_state_missing_from_disk(&sample_observation(&first)),
                 None,
                 "a peer that saw no later start cannot detect the copy"
             );
         }
         let other = open_test_records(&MemoryDisk::new());
         assert_eq!(
-            other.missing_state(&sample_observation(&second)),
+            other.describe_state_missing_from_disk(&sample_observation(&second)),
             None,
             "a different data directory is not a stale copy"
         );

@@ -89,7 +89,7 @@ queries! {
     Quick AccountTransfers(filter: wire::AccountFilter) = 66;
     /// Returns [`wire::BalanceLines`].
     Quick Balances(filter: wire::AccountFilter) = 67;
-    /// Returns [`wire::Positions`].
+    /// Returns each account with its reservations, as [`wire::Positions`].
     Quick Positions(ids: wire::Ids) = 68;
     /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
     /// [`wire::Positions`] with only those amounts set.

@@ -245,7 +245,7 @@ impl ShardMachine {
     /// Runs a read, and frees what it unpacked of the customers that the shard no longer serves.
     pub(crate) fn read<T>(&mut self, read: impl FnOnce(&Self) -> T) -> T {
         let result = read(self);
-        self.books.shard_mut().release_unpacked();
+        self.books.shard_mut().free_unpacked_records();
         result
     }
 
@@ -473,7 +473,8 @@ impl StateMachine for ShardMachine {
     }
 
     fn take_replay_cost_bytes(&mut self) -> u64 {
-        self.books.shard_mut().take_day_end_bytes() + std::mem::take(&mut self.bytes_saved_by_compression)
+        self.books.shard_mut().take_day_end_replay_cost_bytes()
+            + std::mem::take(&mut self.bytes_saved_by_compression)
     }
 
     fn deferrable_entries(&self) -> IsDeferrable {

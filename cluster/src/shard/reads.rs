@@ -463,7 +463,7 @@ impl ShardReader<'_> {
         let moved = |event: wire::Uint128| wire::MovedAmount {
             amount: view
                 .as_ref()
-                .and_then(|view| view.moved_by(records::wide(Some(event))))
+                .and_then(|view| view.event_amount(records::wide(Some(event))))
                 .and_then(|amount| records::halves(amount.get())),
         };
         Ok(encode_protobuf(&wire::MovedReply {

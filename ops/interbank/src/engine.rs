@@ -34,7 +34,7 @@ use crate::position::PositionLimit;
 use crate::scheme;
 use crate::screening::{PaymentParties, ScreeningService, ScreeningVerdict};
 use crate::store::{PaymentStore, StoreTable, StoreWrite, lock_ignoring_poison};
-use crate::watchlist::{PaymentWatchlist, WorkList};
+use crate::tracker::{PaymentTracker, WorkList};
 use bytes::Bytes;
 use fen_book::AccountId;
 use std::collections::HashMap;
@@ -77,7 +77,7 @@ pub(crate) struct PaymentEngine {
     pub(crate) screening: Option<Arc<ScreeningService>>,
     ledger: SchemeLedger,
     position: PositionLimit,
-    watchlist: Mutex<PaymentWatchlist>,
+    tracker: Mutex<PaymentTracker>,
     locks: PaymentLocks,
     /// Shared from a posting until its state is stored, and exclusive while the position is reconciled.
     postings: RwLock<()>,
@@ -156,7 +156,7 @@ impl PaymentEngine {
             screening,
             ledger,
             position: PositionLimit::default(),
-            watchlist: Mutex::default(),
+            tracker: Mutex::default(),
             locks: Mutex::default(),
             postings: RwLock::default(),
             message_permits: Arc::new(Semaphore::new(TASKS_MAX)),
@@ -171,7 +171,7 @@ impl PaymentEngine {
             if payment.state.phase == PaymentPhase::Reserving {
                 engine.position.restore_admission(id, payment.terms.amount);
             }
-            lock_ignoring_poison(&engine.watchlist).update(&payment, Some(0));
+            lock_ignoring_poison(&engine.tracker).update(&payment, Some(0));
         }
         // An outage must not end the service. Without a reading, each order reads the position itself.
         let _unavailable = engine.position.read(&engine.ledger).await;
@@ -256,7 +256,7 @@ impl PaymentEngine {
     async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged));
         staged.writes.push(encode(payment)?);
-        match (lock_ignoring_poison(&self.watchlist).contains(payment.id), WorkList::any_contains(payment)) {
+        match (lock_ignoring_poison(&self.tracker).contains(payment.id), WorkList::any_contains(payment)) {
             (false, true) => {
                 staged.writes.push(StoreTable::Watched.put_write(&payment.id.to_bytes(), Vec::new()));
             }
@@ -264,16 +264,16 @@ impl PaymentEngine {
             (true, true) | (false, false) => {}
         }
         self.flush(staged).await?;
-        self.update_watchlist(payment);
+        self.update_payment_tracker(payment);
         Ok(())
     }
 
-    fn update_watchlist(&self, payment: &PaymentRecord) {
+    fn update_payment_tracker(&self, payment: &PaymentRecord) {
         let due_ms = self.next_timer(payment);
-        let mut watchlist = lock_ignoring_poison(&self.watchlist);
-        watchlist.update(payment, due_ms);
+        let mut tracker = lock_ignoring_poison(&self.tracker);
+        tracker.update(payment, due_ms);
         if let Some(original) = payment.follow_up.original.filter(|_| payment.state.is_final()) {
-            watchlist.set_timer(original, Some(0));
+            tracker.set_timer(original, Some(0));
         }
     }
 
@@ -332,7 +332,7 @@ impl PaymentEngine {
         Box::pin(async move {
             while let Some(action) = edit.payment.state.pending_action() {
                 if let Err(error) = self.perform_action(edit, action).await {
-                    lock_ignoring_poison(&self.watchlist).record_failure(
+                    lock_ignoring_poison(&self.tracker).record_failure(
                         edit.payment.id,
                         error.to_string(),
                         now_ms(),

@@ -8,7 +8,7 @@ use crate::error::InterbankError;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
-use crate::payment::{PaymentReason, PaymentRecord, to_signed_amount};
+use crate::payment::{PaymentReason, PaymentRecord, saturating_to_i128};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags,
 };
@@ -83,9 +83,9 @@ impl SchemeLedger {
         let account =
             account.ok_or_else(|| InterbankError::unavailable("ledger", "no settlement account"))?;
         Ok(SettlementPosition {
-            posted: to_signed_amount(account.debits_posted.get())
-                - to_signed_amount(account.credits_posted.get()),
-            reserved: to_signed_amount(account.credits_pending.get()),
+            posted: saturating_to_i128(account.debits_posted.get())
+                - saturating_to_i128(account.credits_posted.get()),
+            reserved: saturating_to_i128(account.credits_pending.get()),
         })
     }
 

@@ -6,7 +6,7 @@
 //! | [`machine`] | the states of a payment, as a pure function |
 //! | `engine` | runs the state machine for orders, messages, timers and the decisions of staff |
 //! | `ledger`, `ids`, `position` | a payment's transfers, their deterministic ids, and the position limit |
-//! | `store`, `cipher`, `payment`, `watchlist` | the encrypted journal of messages and payments; the timers and work lists |
+//! | `store`, `cipher`, `payment`, `tracker` | the encrypted journal of messages and payments; the timers and work lists |
 //! | [`iso`], [`scheme`] | ISO 20022 messages; the rules of a scheme |
 //! | `transport`, `http` | directories and HTTPS |
 //! | `api`, `cli`, `service` | the JSON API and the pages; the command line; startup and takeover |
@@ -37,7 +37,7 @@ pub mod scheme;
 pub mod screening;
 mod service;
 mod store;
+mod tracker;
 mod transport;
-mod watchlist;
 
 pub use cli::main;

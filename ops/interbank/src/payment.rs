@@ -24,7 +24,7 @@ pub(crate) fn timestamp_from_ms(ms: i64) -> Timestamp {
 }
 
 /// Converts an amount for sums that can be negative.
-pub(crate) fn to_signed_amount(minor: u128) -> i128 {
+pub(crate) fn saturating_to_i128(minor: u128) -> i128 {
     i128::try_from(minor).unwrap_or(i128::MAX)
 }
 
@@ -276,9 +276,9 @@ impl PaymentRecord {
     /// Returns the payment's effect on the settlement position.
     pub(crate) fn position_change(&self) -> i128 {
         if self.kind.is_outgoing() {
-            -to_signed_amount(self.terms.amount)
+            -saturating_to_i128(self.terms.amount)
         } else {
-            to_signed_amount(self.terms.amount)
+            saturating_to_i128(self.terms.amount)
         }
     }
 

@@ -8,7 +8,7 @@
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::ledger::{SchemeLedger, SettlementPosition};
-use crate::payment::to_signed_amount;
+use crate::payment::saturating_to_i128;
 use crate::store::lock_ignoring_poison;
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -62,8 +62,8 @@ impl PositionLimit {
         let try_add = || {
             lock_ignoring_poison(&self.admissions).try_add(
                 id,
-                to_signed_amount(amount),
-                to_signed_amount(limit),
+                saturating_to_i128(amount),
+                saturating_to_i128(limit),
             )
         };
         if try_add() {
@@ -75,7 +75,7 @@ impl PositionLimit {
 
     /// Counts a payment that was admitted before a restart.
     pub(crate) fn restore_admission(&self, id: PaymentId, amount: u128) {
-        lock_ignoring_poison(&self.admissions).add_in_flight(id, to_signed_amount(amount));
+        lock_ignoring_poison(&self.admissions).add_in_flight(id, saturating_to_i128(amount));
     }
 
     /// Records the result of a payment's reservation.

@@ -95,7 +95,7 @@ async fn run(relay: &FenRelay) -> Result<String, RelayError> {
     config.token = relay.token.clone().or(config.token);
     match &relay.arguments.task {
         None => deliver_until_shutdown(config).await.map(|()| String::new()),
-        Some(Task::Replay(replay)) => replay::run(&config, replay).await,
+        Some(Task::Replay(replay)) => replay::replay_events(&config, replay).await,
         Some(Task::Status(_)) => {
             let report = metrics_endpoint::fetch_status(config.watch_address).await?;
             let json = || serde_json::to_string(&report).unwrap_or_default() + "\n";

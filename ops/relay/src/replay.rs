@@ -13,7 +13,10 @@ use crate::webhook::{DeadLetters, WebhookEndpoint};
 use std::io;
 
 /// Resends the dead-lettered events, or all events after a position.
-pub(crate) async fn run(config: &RelayConfig, replay: &ReplayArguments) -> Result<String, RelayError> {
+pub(crate) async fn replay_events(
+    config: &RelayConfig,
+    replay: &ReplayArguments,
+) -> Result<String, RelayError> {
     let webhook = config.webhook.iter().find(|webhook| webhook.name == replay.webhook).ok_or_else(|| {
         let names: Vec<&str> = config.webhook.iter().map(|webhook| webhook.name.as_str()).collect();
         RelayError::usage(format!("--webhook: there is no '{}', only {}", replay.webhook, names.join(", ")))

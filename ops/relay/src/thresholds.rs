@@ -26,7 +26,7 @@ pub(crate) struct CrossedThreshold {
     pub(crate) balance: i128,
 }
 
-fn to_signed_amount(amount: Amount) -> i128 {
+fn saturating_to_i128(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
@@ -58,7 +58,7 @@ impl ThresholdTracker {
         shard: u32,
         record: &Transfer,
     ) -> Result<Vec<CrossedThreshold>, ClientError> {
-        let delta = to_signed_amount(Movement::of(record.flags, record.amount, Amount::default()).posted);
+        let delta = saturating_to_i128(Movement::of(record.flags, record.amount, Amount::default()).posted);
         let sides = [(record.debit_account_id.get(), -delta), (record.credit_account_id.get(), delta)];
         let is_marked = |account: u128| self.marks.iter().any(|(_, level)| level.account == account);
         let sides: Vec<_> =
@@ -92,7 +92,7 @@ impl ThresholdTracker {
         let closing = closing.ok_or(ClientError::Garbled(
             "the statement of an account with a balance threshold has no closing balance",
         ))?;
-        Ok(to_signed_amount(closing.credits_posted) - to_signed_amount(closing.debits_posted))
+        Ok(saturating_to_i128(closing.credits_posted) - saturating_to_i128(closing.debits_posted))
     }
 }
 

@@ -151,7 +151,7 @@ pub(super) async fn account_page(
     let found = load_view(&session, page).await?;
     let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
-    let name = format!("requesters of account {account_param}: {:?} {}", lines.first(), lines.len());
+    let name = format!("entry submitters: account={account_param} first_entry={:?} count={}", lines.first(), lines.len());
     let (cash, lookup) = tokio::join!(
         cash::internal_account_choices(&session, view.position.account.ledger.get()),
         session.slow_lookup((name, started), move |connection| look_up_opener_and_requesters(

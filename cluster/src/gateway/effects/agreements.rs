@@ -19,7 +19,7 @@ fn build_effect(
     ProposalEffect { what: subject.into(), before: before.into(), after: after.into() }
 }
 
-fn to_signed_amount(amount: Amount) -> i128 {
+fn saturating_to_i128(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
@@ -57,7 +57,7 @@ fn rule_to_json(rule: &SpendingRule) -> Value {
 
 /// Describes how an account is swept at the end of each day.
 fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
-    let (sum, other) = (|max| format_amount(ledger, to_signed_amount(max)), account_label(sweep.to.get()));
+    let (sum, other) = (|max| format_amount(ledger, saturating_to_i128(max)), account_label(sweep.to.get()));
     let above = sweep.ceiling.map(|max| format!("any balance above {} is moved to {other}", sum(max)));
     let below = sweep.floor.map(|min| format!("any shortfall below {} is covered from {other}", sum(min)));
     above.into_iter().chain(below).collect::<Vec<_>>().join(", ")
@@ -108,10 +108,10 @@ impl VisibleAccountsAndLoans {
                 let after = match by {
                     Some(by) => format!(
                         "{}, once all parties agree: {} agrees",
-                        format_amount(ledger, to_signed_amount(*left)),
+                        format_amount(ledger, saturating_to_i128(*left)),
                         account_label(by.get())
                     ),
-                    None => format_amount(ledger, to_signed_amount(*left)),
+                    None => format_amount(ledger, saturating_to_i128(*left)),
                 };
                 vec![build_effect(format!("hold {reference} on {name}"), hold, after)]
             }
@@ -153,13 +153,14 @@ impl VisibleAccountsAndLoans {
                     account_label(debtor.get()),
                     account_label(supplier.get())
                 );
-                let after = format!("{}, due on {due_on}", format_amount(ledger, to_signed_amount(*amount)));
+                let after =
+                    format!("{}, due on {due_on}", format_amount(ledger, saturating_to_i128(*amount)));
                 vec![build_effect(subject, format_amount(ledger, 0), after)]
             }
             ReceivableAction::Pass(assignment) => self.assignment_effects(id, assignment),
             ReceivableAction::Sell { passing: assignment, price } => {
                 let mut effects = self.assignment_effects(id, assignment);
-                let price = to_signed_amount(*price);
+                let price = saturating_to_i128(*price);
                 let changes =
                     [(assignment.from.get(), price), (assignment.to.get(), price.saturating_neg())].into();
                 effects.extend(self.balance_effects(&changes));
@@ -191,7 +192,7 @@ impl VisibleAccountsAndLoans {
                 format_amount(ledger, before.saturating_add(delta)),
             )
         };
-        let amount = to_signed_amount(assignment.amount);
+        let amount = saturating_to_i128(assignment.amount);
         vec![change(assignment.from, amount.saturating_neg()), change(assignment.to, amount)]
     }
 }

@@ -205,7 +205,8 @@ fn parse_list<T>(
 /// complete would be worse.
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_TRANSFERS)?;
+        let query =
+            ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_TRANSFERS_PARAMETERS)?;
         let number =
             |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
         let request = ExportRequest {
@@ -242,7 +243,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
 /// Exports all accounts, each as of the time its page is read.
 pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_ACCOUNTS)?;
+        let query = ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_ACCOUNTS_PARAMETERS)?;
         let criteria = AccountSearch {
             ledger: query.parse_range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
             code: query.parse_range("code", ranges::parse_integer_range)?.map(Code::new),

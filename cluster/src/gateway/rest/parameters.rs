@@ -138,14 +138,14 @@ pub(super) const TURNOVER_PARAMETERS: &[RestQueryParameter] = &[
     LEDGER_PARAMETER,
     CODE_PARAMETER,
 ];
-pub(super) const EXPORT_TRANSFERS: &[RestQueryParameter] = &[
+pub(super) const EXPORT_TRANSFERS_PARAMETERS: &[RestQueryParameter] = &[
     FROM_DATE_PARAMETER,
     TO_DATE_PARAMETER,
     DATE_BASIS_PARAMETER,
     optional_parameter("ledger", "text", "Ledgers, separated by commas"),
     optional_parameter("account", "text", "Accounts, separated by commas"),
 ];
-pub(super) const EXPORT_ACCOUNTS: &[RestQueryParameter] =
+pub(super) const EXPORT_ACCOUNTS_PARAMETERS: &[RestQueryParameter] =
     &[FROM_DATE_PARAMETER, TO_DATE_PARAMETER, LEDGER_RANGE_PARAMETER, CODE_RANGE_PARAMETER];
 pub(super) const HISTORY_HEADS_PARAMETERS: &[RestQueryParameter] = &[
     optional_parameter("shard", "u32", "One shard only"),

@@ -197,10 +197,10 @@ pub(crate) const ROUTES: &[RestRoute] = &[
          is counted once").requires(Op::ReadSums).query(parameters::TURNOVER_PARAMETERS),
     http_get_route("/v1/export/transfers", "exportTransfers", Stream("text/csv"))
         .summary("Exports all records in a range as CSV, with a header and one row per record, shard by \
-         shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS).usage(GeneratedClientUsage::Untyped),
+         shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     http_get_route("/v1/export/accounts", "exportAccounts", Stream("text/csv"))
         .summary("Exports all accounts as CSV in the order they were opened; the date range selects the \
-         opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS).usage(GeneratedClientUsage::Untyped),
+         opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     http_get_route("/v1/proof/heads", "getProofHeads", Object("ProofHeads"))
         .summary("Returns the digest contents of each shard, for the key holder to sign").requires(Op::ReadHeads).query(parameters::HISTORY_HEADS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     http_get_route("/v1/proof/inclusion", "proveInclusion", Object("InclusionProof"))

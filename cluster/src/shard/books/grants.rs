@@ -479,7 +479,7 @@ impl CommandFacts for ShardLedger {
         product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
     }
 
-    fn moved_by(&self, order: &LoanOrder) -> Amount {
+    fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
         let counts_changes = self.shard.book().behaviour().counts_loan_changes_towards_limits();
         let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
@@ -492,7 +492,7 @@ impl CommandFacts for ShardLedger {
             // A waiver or write-off counts with what it forgave, and any other change with the amount owed.
             let by_effect = || {
                 let view = view_of(event.loan_id)?;
-                let forgiven = view.moved_by(id).filter(|amount| !amount.is_zero());
+                let forgiven = view.event_amount(id).filter(|amount| !amount.is_zero());
                 Some(forgiven.unwrap_or_else(|| view.owed_today.total().or_zero().to_amount()))
             };
             return event.act.amount().or_else(by_effect).unwrap_or_default();

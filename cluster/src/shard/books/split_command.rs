@@ -273,9 +273,10 @@ impl ShardLedger {
             last_stamp: book.tail().last_transfer_timestamp().get(),
             since,
         };
-        let excluded_balances =
-            self.excluded_balances(&served, |account| (account.debits_posted, account.credits_posted));
-        let epochs = vec![ReportingEpoch { since, served, apart: excluded_balances }];
+        let balances_reported_by_other_shards = self.balances_reported_by_other_shards(&served, |account| {
+            (account.debits_posted, account.credits_posted)
+        });
+        let epochs = vec![ReportingEpoch { since, served, apart: balances_reported_by_other_shards }];
         let parted_from = 0;
         let (shard, leaving, shard_split) = (self.number, None, Some(shard_split));
         self.slot_ownership =
@@ -361,12 +362,12 @@ impl ShardLedger {
         self.burn_moved_ids(proposal, &contested)?;
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
         let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();
-        let excluded_balances = self.excluded_balances(&served, |account| {
+        let balances_reported_by_other_shards = self.balances_reported_by_other_shards(&served, |account| {
             let [_, debits, _, credits] = before.get(&account.id.get()).copied().unwrap_or_default();
             (Amount::new(debits), Amount::new(credits))
         });
         let mut epochs = slot_ownership.epochs;
-        epochs.push(ReportingEpoch { since, served, apart: excluded_balances });
+        epochs.push(ReportingEpoch { since, served, apart: balances_reported_by_other_shards });
         let leaving = Some(DepartingCustomers { is_closed: true, ..leaving });
         self.slot_ownership = Some(SlotOwnership { served, leaving, epochs, ..slot_ownership });
         self.apply_slot_ownership();
@@ -375,7 +376,7 @@ impl ShardLedger {
 
     /// Returns the share of the bank's own accounts that other shards report: the amounts posted up to the
     /// split, and all reservations that other shards decide.
-    fn excluded_balances(
+    fn balances_reported_by_other_shards(
         &self,
         served: &Slots,
         posted: impl Fn(&Account) -> (Amount, Amount),
@@ -406,10 +407,10 @@ impl ShardLedger {
             (account.id.get(), balances)
         };
         let parts = bank_accounts(book.accounts()).map(|(_, account)| part(account));
-        let mut excluded_balances: Vec<ExcludedBalances> =
+        let mut balances_reported_by_other_shards: Vec<ExcludedBalances> =
             parts.filter(|(_, balances)| *balances != [0; 4]).collect();
-        excluded_balances.sort_unstable();
-        excluded_balances
+        balances_reported_by_other_shards.sort_unstable();
+        balances_reported_by_other_shards
     }
 }
 

@@ -119,7 +119,11 @@ impl WaitingListeners {
     }
 
     /// Removes and returns one row that waits for this event, if any.
-    fn take_waiting_row(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<AwaitedMilestone> {
+    fn take_milestone_waiter(
+        &mut self,
+        id: TransferId,
+        milestone: TransferMilestone,
+    ) -> Option<AwaitedMilestone> {
         self.first_waiting_row(id, milestone).map(|row| self.remove(row))
     }
 
@@ -212,7 +216,7 @@ impl CrossShardTracker {
         // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::new());
         for (milestone, id, result) in results {
-            while let Some(awaited) = waiting.take_waiting_row(id, milestone) {
+            while let Some(awaited) = waiting.take_milestone_waiter(id, milestone) {
                 if awaited.listener != listener {
                     waiting.deliver_to_listener(listener, std::mem::take(&mut batch));
                     listener = awaited.listener;

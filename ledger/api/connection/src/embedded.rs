@@ -97,8 +97,9 @@ impl Connection for Ledger {
 
 fn loan_event_amounts(ledger: &Ledger, loan: LoanId, events: &[u128]) -> ConnectionResult<LoanEventAmounts> {
     let loan_view = ledger.lookup_loans(&[loan])?.pop().flatten();
-    let amount =
-        |event: &u128| loan_view.as_ref().and_then(|view| view.moved_by(*event)).map(fen_ledger::Amount::get);
+    let amount = |event: &u128| {
+        loan_view.as_ref().and_then(|view| view.event_amount(*event)).map(fen_ledger::Amount::get)
+    };
     Ok(LoanEventAmounts {
         account: loan_view.as_ref().map(|view| view.account_id),
         amounts: events.iter().map(amount).collect(),

@@ -12,16 +12,16 @@ use std::ops::Deref;
 #[derive(Clone, Debug)]
 pub struct LocalizableMessage {
     english: Box<str>,
-    source: Option<Box<MessageSource>>,
+    source: Option<Box<MessageIdAndArguments>>,
 }
 
 #[derive(Clone, Debug)]
-struct MessageSource {
+struct MessageIdAndArguments {
     id: &'static str,
     arguments: Vec<(String, LocalizableMessage)>,
 }
 
-impl MessageSource {
+impl MessageIdAndArguments {
     fn format(&self, language: Language, argument_text: impl Fn(&LocalizableMessage) -> String) -> String {
         let texts: Vec<String> = self.arguments.iter().map(|(_, value)| argument_text(value)).collect();
         let pairs = self.arguments.iter().zip(&texts);
@@ -46,7 +46,7 @@ impl LocalizableMessage {
         arguments: impl IntoIterator<Item = (&'a str, Self)>,
     ) -> Self {
         let arguments = arguments.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        let source = MessageSource { id, arguments };
+        let source = MessageIdAndArguments { id, arguments };
         let english = source.format(Language::English, Self::to_string).into();
         Self { english, source: Some(Box::new(source)) }
     }

@@ -171,7 +171,7 @@ fn unfinished_pages(statements: &[BankStatement]) -> impl Iterator<Item = &BankS
 
 /// Finds the gaps in statements of one account, given in any order. Each statement should open with the
 /// closing balance of another.
-pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
+pub fn find_statement_gaps(statements: &[BankStatement]) -> Vec<MissingPart> {
     let truncated = statements.iter().filter(|statement| statement.is_truncated);
     let mut missing: Vec<MissingPart> =
         truncated.filter_map(|statement| statement.opening).map(MissingPart::End).collect();

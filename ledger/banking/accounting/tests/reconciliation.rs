@@ -1,7 +1,7 @@
 //! Reconciles a correspondent bank's statement, in either format, against our nostro account.
 
 use crate::bank::{CASH, books, close_days, day, open, pay};
-use fen_accounting::bank_statement::{MissingPart, missing_parts, read};
+use fen_accounting::bank_statement::{MissingPart, find_statement_gaps, read};
 use fen_accounting::reconcile::reconcile;
 use fen_book::AccountId;
 
@@ -181,7 +181,7 @@ fn gaps_and_truncation_are_detected() {
         statement_for_day(2, "1005,00", "1010,00"),
         statement_for_day(4, "1110,00", "1115,00"),
     );
-    let missing = |text: &str| missing_parts(&read(text.as_bytes()).unwrap());
+    let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
     assert_eq!(missing(&format!("{second}{first}")), []);
     let gap = MissingPart::Between((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));
     assert_eq!(missing(&format!("{fourth}{first}{second}")), [gap]);
@@ -192,7 +192,7 @@ fn gaps_and_truncation_are_detected() {
 
 #[test]
 fn announced_page_must_be_present() {
-    let missing = |text: &str| missing_parts(&read(text.as_bytes()).unwrap());
+    let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
     let next_page = [MissingPart::NextPage(Some(day("2026-12-01")))];
     let first = statement_for_day(1, "1000,00", "1005,00").replace(":62F:", ":62M:");
     let second = statement_for_day(1, "1005,00", "1010,00").replace(":60F:", ":60M:");

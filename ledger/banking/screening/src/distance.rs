@@ -5,7 +5,7 @@ pub(crate) const TYPO_COST: u32 = 100;
 /// The cost of swapping two adjacent letters.
 pub(crate) const TRANSPOSITION_COST: u32 = 60;
 /// The further cost of a wrong first letter. Typing errors are rare there, and different names often differ only there.
-const FIRST_LETTER: u32 = 50;
+const FIRST_LETTER_MISMATCH_COST: u32 = 50;
 /// The lowest cost of inserting a letter.
 const INSERTION_MIN: u32 = 30;
 /// The largest limit of a distance.
@@ -60,7 +60,7 @@ fn insertion_cost(sound: &[u8], index: usize) -> u32 {
 pub(crate) fn weighted_edit_distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
     let is_first_wrong =
         one.first().zip(other.first()).is_some_and(|(a, b)| substitution_cost(*a, *b) == TYPO_COST);
-    let surcharge = if is_first_wrong { FIRST_LETTER } else { 0 };
+    let surcharge = if is_first_wrong { FIRST_LETTER_MISMATCH_COST } else { 0 };
     Some(edit_cost(one, other, cost_max.checked_sub(surcharge)?)? + surcharge)
 }
 

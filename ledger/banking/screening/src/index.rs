@@ -34,7 +34,7 @@ struct NameOutline {
     required: u32,
     /// A set of the letters with which the words begin.
     first_letters: u32,
-    /// The same for the words that can be initials.
+    /// A bit set of the first letters of the words that can be initials.
     initials: u32,
 }
 

@@ -188,15 +188,15 @@ impl Book {
 
     /// Frees the temporary copies that access to the records of another shard's customers has created. Each
     /// command does this. Call it after a read, because the next command may be a long time away.
-    pub fn release_unpacked(&mut self) {
+    pub fn free_unpacked_records(&mut self) {
         if self.accounts.packed_for.is_none() {
             return;
         }
-        self.accounts.table.release_unpacked();
-        self.loans.register.release_unpacked();
-        self.deposits.records.release_unpacked();
-        self.decisions.records.release_unpacked();
-        self.receivables.release_unpacked();
+        self.accounts.table.free_unpacked_records();
+        self.loans.register.free_unpacked_records();
+        self.deposits.records.free_unpacked_records();
+        self.decisions.records.free_unpacked_records();
+        self.receivables.free_unpacked_records();
     }
 
     /// Sets the payees on other shards for the next command's transfers. Called by a log owner that has this

@@ -284,13 +284,13 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     /// Frees the temporary copies that references to packed records have created.
-    pub(crate) fn release_unpacked(&mut self) {
+    pub(crate) fn free_unpacked_records(&mut self) {
         if !core::mem::take(self.has_unpacked.get_mut()) {
             return;
         }
         for page in &mut self.pages {
             if let StoredPage::Packed(page) = page {
-                page.release_unpacked();
+                page.free_unpacked_records();
             }
         }
     }
@@ -471,7 +471,7 @@ mod tests {
             let slot = usize::try_from(random >> 8).unwrap() % plain.len();
             match random % 32 {
                 0 => packed.pack_cold_records(&|other, _| other % 7 <= slot % 7),
-                1..=3 => packed.release_unpacked(),
+                1..=3 => packed.free_unpacked_records(),
                 4..=6 if !plain.has_frozen() => assert_eq!(packed.freeze(), plain.freeze()),
                 7..=9 => assert!(packed.take_frozen(1) == plain.take_frozen(1), "step {step}"),
                 10..=15 => assert_eq!(packed.push([value; 32]), plain.push([value; 32])),
@@ -481,7 +481,7 @@ mod tests {
             assert_eq!(packed.read(slot), *plain.get(slot));
         }
         assert!(packed.pages.iter().any(|page| matches!(page, StoredPage::Packed(_))));
-        packed.release_unpacked();
+        packed.free_unpacked_records();
         assert!(packed.values().eq(plain.iter().copied()));
     }
 

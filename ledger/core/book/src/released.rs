@@ -415,3 +415,10 @@ impl Product {
         self.required_behaviour()
     }
 }
+
+#[doc(hidden)]
+impl crate::loan::view::LoanView {
+    pub fn moved_by(&self, event: crate::loan::event::EventId) -> Option<crate::Amount> {
+        self.event_amount(event)
+    }
+}

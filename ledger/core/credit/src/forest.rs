@@ -71,7 +71,7 @@ impl Forest {
         self.base += delta.get();
     }
 
-    /// Returns the index of the next node.
+    /// Returns the number of nodes, which is also the index of the next node to be added.
     pub(crate) fn node_count(&self) -> usize {
         self.nodes.len()
     }

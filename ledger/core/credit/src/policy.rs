@@ -114,7 +114,7 @@ pub struct Challenger {
 
 /// The limits on a model's automatic approvals while it is on trial. The ledger tracks their use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct SandboxLimits {
+pub struct TrialApprovalLimits {
     /// The maximum number of approvals.
     pub approvals: u32,
     /// The maximum total amount approved.
@@ -151,7 +151,7 @@ pub struct Policy {
     /// The challenger model.
     pub challenger: Option<Challenger>,
     /// The approval limits while the model is on trial.
-    pub sandbox: Option<SandboxLimits>,
+    pub sandbox: Option<TrialApprovalLimits>,
     /// The third parties that supply data.
     pub sources: Vec<FactSource>,
     /// For each restricted feature, the index of the only source that may supply it. This is looked up for
@@ -291,13 +291,13 @@ impl Policy {
     }
 }
 
-fn parse_sandbox_limits(config: &SandboxConfig) -> Result<SandboxLimits, FileError> {
+fn parse_sandbox_limits(config: &SandboxConfig) -> Result<TrialApprovalLimits, FileError> {
     let last_day = config.last_day.as_ref().map(|day| Day::parse(day));
     if last_day == Some(None) {
         return Err(FileError::in_field("sandbox.last_day", "must be a date such as \"2026-12-31\""));
     }
     let amount = parse_money("sandbox.amount", &config.amount)?;
-    Ok(SandboxLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
+    Ok(TrialApprovalLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
 }
 
 fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {

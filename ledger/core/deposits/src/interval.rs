@@ -38,7 +38,7 @@ pub(crate) struct PostedInterestAndTax {
 pub(crate) type PeriodCallback<'a> =
     &'a mut dyn FnMut(&RoundingPeriod<'_>, &PostedInterestAndTax) -> Result<(), DepositStatus>;
 
-/// The result of an interval: its postings, the remaining non-earning interest, and the balances on deposit.
+/// The result of an interval: its postings, the paid interest that does not compound, and the balances on deposit.
 #[derive(Debug)]
 pub(crate) struct IntervalResult {
     pub(crate) postings: Vec<PostedInterestAndTax>,

@@ -67,7 +67,7 @@ pub(crate) trait BatchEvent: Copy {
     /// the ledger's clock.
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<Self::Status>;
     /// Permanently consumes the id if the rejection was transient.
-    fn burn(&self, model: &mut Model, rejection: Self::Status);
+    fn consume_id_on_rejection(&self, model: &mut Model, rejection: Self::Status);
     /// Records that these events were created as one chain.
     fn record_chain(_model: &mut Model, _chain: &[Self]) {}
 }
@@ -87,7 +87,7 @@ impl BatchEvent for Account {
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateAccountStatus> {
         model.create_account(self, timestamp)
     }
-    fn burn(&self, _model: &mut Model, _rejection: CreateAccountStatus) {}
+    fn consume_id_on_rejection(&self, _model: &mut Model, _rejection: CreateAccountStatus) {}
 }
 
 impl BatchEvent for Transfer {
@@ -105,7 +105,7 @@ impl BatchEvent for Transfer {
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateTransferStatus> {
         model.create_transfer(self, timestamp)
     }
-    fn burn(&self, model: &mut Model, rejection: CreateTransferStatus) {
+    fn consume_id_on_rejection(&self, model: &mut Model, rejection: CreateTransferStatus) {
         let is_leg = is_clearing(self.debit_account_id);
         if is_transient(rejection) || (is_leg && rejection.comes_after_the_id()) {
             model.burned.insert(self.id);
@@ -134,7 +134,7 @@ impl BatchEvent for AccountOpening {
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<OpeningStatus> {
         model.open_account(self, timestamp)
     }
-    fn burn(&self, model: &mut Model, rejection: OpeningStatus) {
+    fn consume_id_on_rejection(&self, model: &mut Model, rejection: OpeningStatus) {
         if rejection.transfer.is_some_and(is_transient) {
             model.burned.insert(self.transfer_id);
         }
@@ -213,7 +213,7 @@ fn run_chain<E: BatchEvent>(
             }
         }
         if outcome.status != E::Status::CREATED {
-            events[index].burn(model, outcome.status);
+            events[index].consume_id_on_rejection(model, outcome.status);
         }
         outcomes.push(outcome);
     }

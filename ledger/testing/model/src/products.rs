@@ -11,7 +11,7 @@ use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus as Status;
 use fen_book::{Account, AccountId, Code, Outcome, TIMESTAMP_MAX, Timestamp, TransferId};
 
-/// The upper half of the bank's reserved ids.
+/// The upper 64 bits of every id reserved for the bank.
 const BANK_ID_HIGH_HALF: u128 = u64::MAX as u128;
 
 impl Model {

@@ -152,7 +152,7 @@ impl ScriptRunner<'_> {
             let waits: Vec<String> = held.waits_for().map(|party| self.names.account_name(party)).collect();
             let waits =
                 if waits.is_empty() { String::new() } else { format!(", waits for {}", waits.join(", ")) };
-            self.output.push(output::list_line(
+            self.output.push(output::format_list_line(
                 &reference,
                 &format!("holds {}{waits}", format_held_amount(held, currency)),
             ));
@@ -232,7 +232,7 @@ impl ScriptRunner<'_> {
                 format!(", recourse to {}", recourse.join(", "))
             };
             let held = format!("holds {}{recourse}", currency.print(holding.amount));
-            self.output.push(output::list_line(&self.names.account_name(holding.account_id), &held));
+            self.output.push(output::format_list_line(&self.names.account_name(holding.account_id), &held));
         }
         for assignment in &view.handovers {
             let price = if assignment.price.is_zero() {
@@ -247,7 +247,7 @@ impl ScriptRunner<'_> {
                 self.names.account_name(assignment.to),
                 currency.print(assignment.amount)
             );
-            self.output.push(output::list_line(&assignment.on.to_string(), &text));
+            self.output.push(output::format_list_line(&assignment.on.to_string(), &text));
         }
     }
 }

@@ -121,7 +121,9 @@ impl ScriptRunner<'_> {
             let text = format_fields(row, names, object_currency(row));
             let account = row["account_id"].as_str().and_then(|id| id.parse().ok());
             self.output.push(match account {
-                Some(id) => output::list_line(&self.names.account_name(fen_book::AccountId::new(id)), &text),
+                Some(id) => {
+                    output::format_list_line(&self.names.account_name(fen_book::AccountId::new(id)), &text)
+                }
                 None => format!("  {text}"),
             });
         }
@@ -135,7 +137,7 @@ impl ScriptRunner<'_> {
             ("days_past_due overdue officer branch reminders reminded_on", object_currency(&case));
         self.output.push(output::format_labelled_line(name, &format_fields(&case, names, currency)));
         for promise in case["promises"].as_array().into_iter().flatten() {
-            self.output.push(output::list_line(
+            self.output.push(output::format_list_line(
                 "promise",
                 &format_fields(promise, "amount due_on paid state", currency),
             ));

@@ -110,7 +110,7 @@ impl ScriptRunner<'_> {
             let [held, called] =
                 [guarantee.held, guarantee.called].map(|amount| currency.print(amount.to_amount()));
             let guarantor = self.names.account_name(guarantee.guarantor_account_id);
-            self.output.push(output::list_line(&guarantor, &format!("held {held}, called {called}")));
+            self.output.push(output::format_list_line(&guarantor, &format!("held {held}, called {called}")));
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ pub(crate) fn raw_line(label: &str, status: &str) -> String {
 }
 
 /// Formats one line of a list, labelled with the name of its transfer.
-pub(crate) fn list_line(label: &str, text: &str) -> String {
+pub(crate) fn format_list_line(label: &str, text: &str) -> String {
     format!("  {label:<12} {text}")
 }
 
@@ -165,7 +165,7 @@ pub(crate) fn reservation_line(pending: &OpenPending, ledger: LedgerCode, names:
     } else {
         format!(" until {}", time::format_timestamp(pending.expires_at))
     };
-    list_line(&names.transfer_name(pending.id), &format!("{amount}{until}"))
+    format_list_line(&names.transfer_name(pending.id), &format!("{amount}{until}"))
 }
 
 /// Returns whether an account is counted from the debit side.
@@ -191,7 +191,7 @@ pub(crate) fn statement_line(transfer: &Transfer, account: &Account, names: &Scr
     } else {
         format!("{amount} {other}")
     };
-    list_line(&names.transfer_name(transfer.id), &text)
+    format_list_line(&names.transfer_name(transfer.id), &text)
 }
 
 /// Formats an account's non-zero fields as in `fen exec`, omitting timestamps.

@@ -94,7 +94,7 @@ impl ScriptRunner<'_> {
                 output::is_asset(&account),
             );
             let label = self.names.transfer_name(transfer.id);
-            self.output.push(output::list_line(&label, &balances));
+            self.output.push(output::format_list_line(&label, &balances));
         }
         self.end_of_list(lines.len());
         Ok(())

@@ -180,8 +180,9 @@ impl BankDay<'_> {
         ];
         let rows = DEMO_ACCOUNTS.iter().zip(positions).filter_map(|((name, id, _), position)| {
             let account = position?.account;
-            let posted = to_signed_amount(account.credits_posted) - to_signed_amount(account.debits_posted);
-            let reserved = to_signed_amount(account.debits_pending);
+            let posted =
+                saturating_to_i128(account.credits_posted) - saturating_to_i128(account.debits_posted);
+            let reserved = saturating_to_i128(account.debits_pending);
             let available =
                 if *id == CASH_ACCOUNT { String::new() } else { print::money(CNY_LEDGER, posted - reserved) };
             Some(vec![
@@ -199,6 +200,6 @@ impl BankDay<'_> {
 }
 
 /// Converts an amount to a signed integer. The scenario's amounts are small.
-fn to_signed_amount(amount: Amount) -> i128 {
+fn saturating_to_i128(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }

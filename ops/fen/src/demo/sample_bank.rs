@@ -294,7 +294,7 @@ impl BankSimulation<'_> {
     fn receive_income(&mut self) -> Result<(), Failure> {
         let mut payments = Vec::new();
         for (customer, since) in self.borrowers.clone() {
-            let (week, bad) = (self.week - since, customer.bad_weeks());
+            let (week, bad) = (self.week - since, customer.weeks_without_income());
             if bad.contains(&week) || u128::from(week) > customer.loan_product().months * 9 / 2 + 14 {
                 continue;
             }

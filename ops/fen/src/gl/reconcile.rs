@@ -6,7 +6,9 @@ use crate::ids::parse_id_or_iban;
 use crate::order;
 use crate::print::{self, Column, count};
 use clap::Args;
-use fen_accounting::bank_statement::{self, BankEntry, BankStatement, MissingPart, NotBooked, missing_parts};
+use fen_accounting::bank_statement::{
+    self, BankEntry, BankStatement, MissingPart, NotBooked, find_statement_gaps,
+};
 use fen_accounting::reconcile::{LedgerEntry, Reconciliation, reconcile};
 use fen_book::AccountId;
 use serde_json::json;
@@ -72,7 +74,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let unbooked: Vec<&(NotBooked, BankEntry)> =
         statements.iter().flat_map(|statement| &statement.skipped).collect();
     let missing: Vec<String> =
-        missing_parts(&statements).into_iter().map(|part| describe_missing(ledger, part)).collect();
+        find_statement_gaps(&statements).into_iter().map(|part| describe_missing(ledger, part)).collect();
     let findings = StatementFindings { unbooked, missing };
     print_stdout(&if json {
         format_json(&reconciled, &findings)

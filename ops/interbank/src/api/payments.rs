@@ -7,7 +7,7 @@ use crate::ids::PaymentId;
 use crate::payment::{PaymentRecord, now_ms, timestamp_from_ms};
 use crate::payment_file;
 use crate::store::StoreTable;
-use crate::watchlist::WorkList;
+use crate::tracker::WorkList;
 use axum::http::request::Parts;
 use axum::response::Response;
 use bytes::Bytes;

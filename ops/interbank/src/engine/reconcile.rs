@@ -9,7 +9,7 @@ use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso;
 use crate::machine::PaymentEvent;
-use crate::payment::{PaymentKind, timestamp_from_ms, to_signed_amount};
+use crate::payment::{PaymentKind, saturating_to_i128, timestamp_from_ms};
 use crate::store::StoreTable;
 use serde_json::{Value, json};
 use std::collections::HashSet;
@@ -133,9 +133,9 @@ impl PaymentEngine {
             }
             let closing = statement.closing.as_ref().map(|balance| {
                 if balance.is_credit {
-                    to_signed_amount(balance.amount.minor)
+                    saturating_to_i128(balance.amount.minor)
                 } else {
-                    -to_signed_amount(balance.amount.minor)
+                    -saturating_to_i128(balance.amount.minor)
                 }
             });
             let (mut position, mut missing) = self.position_at_statement(source, statement).await?;

@@ -103,7 +103,7 @@ impl PaymentEngine {
         original.staged.writes.push(encode(&new.payment)?);
         original.staged.writes.extend((!new.payment.state.is_final()).then_some(watched));
         self.save(original).await?;
-        self.update_watchlist(&new.payment);
+        self.update_payment_tracker(&new.payment);
         Ok(())
     }
 

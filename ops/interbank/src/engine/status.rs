@@ -3,9 +3,9 @@
 use super::PaymentEngine;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
-use crate::payment::{PaymentRecord, now_ms, to_signed_amount};
+use crate::payment::{PaymentRecord, now_ms, saturating_to_i128};
 use crate::store::{StoreTable, lock_ignoring_poison};
-use crate::watchlist::WorkList;
+use crate::tracker::WorkList;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -36,8 +36,8 @@ impl PaymentEngine {
         limit: usize,
     ) -> Result<Vec<PaymentRecord>, InterbankError> {
         let ids: Vec<PaymentId> = if let Some(list) = list {
-            let watchlist = lock_ignoring_poison(&self.watchlist);
-            watchlist
+            let tracker = lock_ignoring_poison(&self.tracker);
+            tracker
                 .payments_on_list(list)
                 .map(|(id, _)| id)
                 .filter(|id| Some(*id) > after)
@@ -67,7 +67,7 @@ impl PaymentEngine {
 
     /// Returns why a payment's next step keeps failing.
     pub(crate) fn step_failure_reason(&self, id: PaymentId) -> Option<String> {
-        lock_ignoring_poison(&self.watchlist)
+        lock_ignoring_poison(&self.tracker)
             .failing_payments()
             .find(|(other, _)| *other == id)
             .map(|(_, problem)| problem.to_owned())
@@ -76,7 +76,8 @@ impl PaymentEngine {
     pub(crate) fn status_json(&self) -> Result<Value, InterbankError> {
         let (rules, position, counters) = (&self.rules, self.position.latest_position(), &self.counters);
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let available = |limit| (position.posted - position.reserved).saturating_add(to_signed_amount(limit));
+        let available =
+            |limit| (position.posted - position.reserved).saturating_add(saturating_to_i128(limit));
         let last = self.newest_records(StoreTable::Reconciliations, 1)?.pop().unwrap_or_default();
         let mut status = json!({
             "active": true, "scheme": rules.profile.name, "currency": rules.profile.currency, "bank": rules.bank,
@@ -89,16 +90,16 @@ impl PaymentEngine {
             "last_statement": last["statement"], "differences": last["difference_count"].as_u64().unwrap_or(0),
             "screening": self.screening.as_ref().map(|screening| screening.status_json()),
         });
-        let watchlist = lock_ignoring_poison(&self.watchlist);
+        let tracker = lock_ignoring_poison(&self.tracker);
         for (list, name, _) in WorkList::ALL {
-            status[name] = watchlist.payments_on_list(list).count().into();
+            status[name] = tracker.payments_on_list(list).count().into();
         }
-        let oldest_ms = watchlist.payments_on_list(WorkList::InDoubt).map(|(_, sent_ms)| sent_ms).min();
+        let oldest_ms = tracker.payments_on_list(WorkList::InDoubt).map(|(_, sent_ms)| sent_ms).min();
         status["oldest_in_doubt_seconds"] =
             oldest_ms.map_or(0, |sent_ms| (now_ms() - sent_ms) / 1_000).into();
-        status["failing"] = watchlist.failing_payments().count().into();
+        status["failing"] = tracker.failing_payments().count().into();
         status["failure"] =
-            watchlist.failing_payments().next().map(|(id, problem)| format!("{id}: {problem}")).into();
+            tracker.failing_payments().next().map(|(id, problem)| format!("{id}: {problem}")).into();
         Ok(status)
     }
 }

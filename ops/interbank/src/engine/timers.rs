@@ -35,7 +35,7 @@ impl PaymentEngine {
     pub(crate) async fn run_timers(self: Arc<Self>) -> Infallible {
         let permits = Arc::new(Semaphore::new(TASKS_MAX));
         loop {
-            let due = lock_ignoring_poison(&self.watchlist).pop_due(now_ms());
+            let due = lock_ignoring_poison(&self.tracker).pop_due(now_ms());
             let Some(id) = due else {
                 tokio::time::sleep(TICK_INTERVAL).await;
                 continue;
@@ -43,7 +43,7 @@ impl PaymentEngine {
             let (engine, permit) = (self.clone(), permits.clone().acquire_owned().await);
             tokio::spawn(async move {
                 if let Err(error) = engine.on_timer(id).await {
-                    lock_ignoring_poison(&engine.watchlist).record_failure(id, error.to_string(), now_ms());
+                    lock_ignoring_poison(&engine.tracker).record_failure(id, error.to_string(), now_ms());
                 }
                 drop(permit);
             });
@@ -140,7 +140,7 @@ impl PaymentEngine {
             self.reject_recall(&mut edit, reason::NOT_RECEIVED);
             return self.commit(&mut edit).await;
         }
-        self.update_watchlist(&edit.payment);
+        self.update_payment_tracker(&edit.payment);
         Ok(())
     }
 

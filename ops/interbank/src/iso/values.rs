@@ -97,7 +97,7 @@ impl AccountNumber {
         if is_iban(&compact) { Self::Iban(compact) } else { Self::Other(text.to_owned()) }
     }
 
-    /// Returns the number.
+    /// Returns the IBAN or other account number as text.
     pub fn id(&self) -> &str {
         match self {
             Self::Iban(id) | Self::Other(id) => id,

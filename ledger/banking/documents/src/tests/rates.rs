@@ -51,7 +51,11 @@ impl DocumentChecker {
                 assert_eq!(rate.percent, bank.rate_on(from), "from {from}: {log:#?}");
                 let rows: Vec<_> = view.rows.iter().filter(|row| row.due_on >= from).collect();
                 check_instalments(&letter, &rows, log);
-                self.count_checked(if date.is_some() { "rate from a date" } else { "rate" });
+                self.count_checked(if date.is_some() {
+                    "rate change notice with a start date"
+                } else {
+                    "rate"
+                });
             }
             Err(DocumentError::NothingToReport(reason)) => {
                 let is_pending =
@@ -75,7 +79,7 @@ impl DocumentChecker {
                 "from {last}: {:#?}",
                 bank.log
             );
-            self.count_checked("rate in advance");
+            self.count_checked("advance notice of a rate");
         }
     }
 }

@@ -37,7 +37,9 @@ pub struct RegistrationSummary {
 /// Returns the upper half shared by the keys of these directories, which distinguishes them from payment
 /// files.
 fn key_prefix() -> u64 {
-    upper_half(FileIds::new(INITIATING_PARTY, "as they were given").key())
+    /// An input to the derivation of stored keys, which must not change.
+    const KEY_SEED: &str = "as they were given";
+    upper_half(FileIds::new(INITIATING_PARTY, KEY_SEED).key())
 }
 
 /// Returns whether a key belongs to a directory of instruction texts.

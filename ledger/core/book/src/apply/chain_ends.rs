@@ -55,7 +55,7 @@ impl Book {
         let decisive = outcomes.iter().find(|result| result.status != failed);
         let outcome = *decisive.expect("a chain has a transfer that was created or that caused it to fail");
         if outcome.status.burns_id() && outcomes.first() != Some(&outcome) {
-            // Whichever transfer was rejected, the client sees the failure under the first id, so burn that
+            // Whichever transfer was rejected, the client sees the failure under the first id, so consume that
             // id.
             self.mark_id_permanently_rejected(event.id);
         }

@@ -95,7 +95,7 @@ impl Book {
         self.is_cross_shard = false;
         self.has_client_posts = false;
         self.posts_to_closed_payees.clear();
-        self.release_unpacked();
+        self.free_unpacked_records();
         reply
     }
 

@@ -129,7 +129,7 @@ impl LoanView {
     }
 
     /// Returns the amount that an event moved, if the event was accepted.
-    pub fn moved_by(&self, event: EventId) -> Option<Amount> {
+    pub fn event_amount(&self, event: EventId) -> Option<Amount> {
         let (_, effect) = self.effects.iter().find(|(id, _)| *id == event)?;
         Some((effect.parts.total() + effect.overpaid).or_zero().to_amount())
     }

@@ -1,7 +1,7 @@
 //! A page whose cold records are packed. The others are stored as they are, without gaps.
 //!
 //! A reference to a cold record unpacks all cold records of the page into a temporary copy, which lasts until
-//! [`PackedPage::release_unpacked`]. While the copy exists, it is authoritative.
+//! [`PackedPage::free_unpacked_records`]. While the copy exists, it is authoritative.
 
 #![allow(clippy::arithmetic_side_effects, reason = "positions and counts are bounded by the size of a page")]
 
@@ -120,7 +120,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     }
 
     /// Frees the temporary copy of the cold records, after packing any changes to it.
-    pub(crate) fn release_unpacked(&mut self) {
+    pub(crate) fn free_unpacked_records(&mut self) {
         let is_modified = core::mem::take(&mut self.is_modified);
         if let Some(unpacked) = self.unpacked.take().filter(|_| is_modified) {
             self.cold = PackedRows::pack(unpacked.as_bytes(), size_of::<T>());

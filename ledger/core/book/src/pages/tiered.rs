@@ -282,8 +282,8 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.table.pack_cold_records(is_cold);
     }
 
-    pub(crate) fn release_unpacked(&mut self) {
-        self.table.release_unpacked();
+    pub(crate) fn free_unpacked_records(&mut self) {
+        self.table.free_unpacked_records();
     }
 
     pub(crate) fn allocated_bytes(&self) -> usize {

@@ -15,9 +15,9 @@ impl Receivables {
         });
     }
 
-    pub(crate) fn release_unpacked(&mut self) {
-        self.claims.release_unpacked();
-        self.assignments.release_unpacked();
+    pub(crate) fn free_unpacked_records(&mut self) {
+        self.claims.free_unpacked_records();
+        self.assignments.free_unpacked_records();
     }
 
     /// Returns the bytes allocated for the records of claims and assignments.

@@ -145,7 +145,7 @@ impl SampleCustomer {
 
     /// Returns the weeks after the disbursement in which the borrower has no income. One in 25 never pays again,
     /// and about one in four catches up after a few bad months. The first ten borrowers always pay.
-    pub(super) fn bad_weeks(self) -> Range<u32> {
+    pub(super) fn weeks_without_income(self) -> Range<u32> {
         let first = 3 + self.pseudorandom_below(5, 26);
         match self.0 {
             0..10 => 0..0,

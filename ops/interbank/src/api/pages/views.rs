@@ -5,7 +5,7 @@ use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp_from_ms};
 use crate::store::StoreTable;
-use crate::watchlist::WorkList;
+use crate::tracker::WorkList;
 use maud::{Markup, html};
 use serde_json::Value;
 

@@ -7,7 +7,7 @@ use crate::ids::{self, PaymentId};
 use crate::iso::{self, IsoMessageBody};
 use crate::ledger::SchemeLedger;
 use crate::ledger_client::{LedgerCall, LedgerClient};
-use crate::payment::{PaymentParty, PaymentRecord, now_ms, timestamp_from_ms, to_signed_amount};
+use crate::payment::{PaymentParty, PaymentRecord, now_ms, saturating_to_i128, timestamp_from_ms};
 use crate::store::PaymentStore;
 use fen_api::ClientError;
 use fen_book::loan::order::LoanId;
@@ -167,8 +167,8 @@ impl SchemeBank {
     /// Returns an account's credit balance, and the sum of its reservations.
     pub(super) fn posted_and_reserved(&self, id: u128) -> (i128, u128) {
         let account = self.ledger.ledger.account(AccountId::new(id)).unwrap().unwrap();
-        let posted =
-            to_signed_amount(account.credits_posted.get()) - to_signed_amount(account.debits_posted.get());
+        let posted = saturating_to_i128(account.credits_posted.get())
+            - saturating_to_i128(account.debits_posted.get());
         (posted, account.debits_pending.get() + account.credits_pending.get())
     }
 

@@ -34,17 +34,17 @@ fn parse_business_date(day: &str) -> BusinessDate {
 
 /// Returns credits minus debits.
 fn net_balance(account: &Account) -> i128 {
-    to_signed_amount(account.credits_posted) - to_signed_amount(account.debits_posted)
+    saturating_to_i128(account.credits_posted) - saturating_to_i128(account.debits_posted)
 }
 
-fn to_signed_amount(amount: Amount) -> i128 {
+fn saturating_to_i128(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap()
 }
 
 /// Returns the amount that a record moves, or zero.
 fn moved_amount(record: &Transfer) -> i128 {
     match RecordKind::of(record) {
-        RecordKind::Posted | RecordKind::PostPending => to_signed_amount(record.amount),
+        RecordKind::Posted | RecordKind::PostPending => saturating_to_i128(record.amount),
         RecordKind::Pending | RecordKind::VoidPending | RecordKind::Expired => 0,
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn check_history_views(books: &ShardLedger, customers: &[AccountId], 
         assert_eq!(
             feed_totals.get(&account.id).copied().unwrap_or(0),
             net_balance(&account),
-            "{cell}: change feed of {}",
+            "{cell}: the change feed differs from the balance of account {}",
             account.id
         );
     }
@@ -85,9 +85,10 @@ fn period_balances(books: &ShardLedger, account_id: AccountId, period: Period, l
     let request =
         StatementQuery { account_id, period, direction: Direction::OldestFirst, after: None, limit: 1_000 };
     let found = statement(&ShardHistory(books), &request).unwrap().unwrap();
-    let [opening, closing] = [found.opening, found.closing]
-        .map(|balances| balances.unwrap())
-        .map(|balances| to_signed_amount(balances.credits_posted) - to_signed_amount(balances.debits_posted));
+    let [opening, closing] =
+        [found.opening, found.closing].map(|balances| balances.unwrap()).map(|balances| {
+            saturating_to_i128(balances.credits_posted) - saturating_to_i128(balances.debits_posted)
+        });
     let entry = |line: &fen_ledger::StatementLine| {
         let is_debit = line.transfer.debit_account_id == account_id;
         if is_debit { -moved_amount(&line.transfer) } else { moved_amount(&line.transfer) }

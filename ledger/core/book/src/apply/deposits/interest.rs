@@ -209,7 +209,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> usize {
         let Some(yesterday) = next_day.plus_days(-1) else { return 0 };
-        let mut count = self.sweep_deposits(next_day, budget, timestamp, prefetch);
+        let mut count = self.execute_due_balance_sweeps(next_day, budget, timestamp, prefetch);
         let mut prefetched = 0_usize;
         while count < budget {
             if prefetched == 0 {

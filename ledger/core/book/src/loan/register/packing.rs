@@ -27,10 +27,10 @@ impl LoanRegister {
         self.borrowers.shrink_to_fit();
     }
 
-    pub(crate) fn release_unpacked(&mut self) {
-        self.records.release_unpacked();
-        self.facts.release_unpacked();
-        self.events.table.release_unpacked();
+    pub(crate) fn free_unpacked_records(&mut self) {
+        self.records.free_unpacked_records();
+        self.facts.free_unpacked_records();
+        self.events.table.free_unpacked_records();
     }
 
     /// Returns the bytes allocated for the loans and their events, with their id indexes.

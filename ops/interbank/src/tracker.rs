@@ -57,12 +57,12 @@ struct WatchedPayment {
 
 /// See the module documentation.
 #[derive(Default)]
-pub(crate) struct PaymentWatchlist {
+pub(crate) struct PaymentTracker {
     payments: BTreeMap<PaymentId, WatchedPayment>,
     timers: BTreeSet<(i64, PaymentId)>,
 }
 
-impl PaymentWatchlist {
+impl PaymentTracker {
     pub(crate) fn contains(&self, id: PaymentId) -> bool {
         self.payments.contains_key(&id)
     }
